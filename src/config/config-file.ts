@@ -22,6 +22,14 @@ export const DERIVED_FILE_COMMENTS = {
   kit: 'This file is part of an emergency kit.',
 } as const;
 
+/**
+ * What to do about each option that no longer exists. A derived file of an earlier release may still
+ * have one, which is then ignored.
+ */
+const REMOVED_OPTIONS: ReadonlyMap<string, string> = new Map([
+  ['publish-name', 'delete this line; replication does not need the learner to have a name'],
+]);
+
 /** Parsing takes hundreds of times a file's size in memory, and a path may name any file by mistake. */
 const MAX_FILE_BYTES = 1024 * 1024;
 const NAMES = Object.values(OPTIONS).map(({ flag }) => flag);
@@ -75,10 +83,16 @@ export function readConfigFile(path: string): Map<string, RawSetting> {
       `${path}: must contain options in the form \`name: value\``,
     );
   }
+  const isDerived = Object.values(DERIVED_FILE_COMMENTS).some(text => source.includes(`# ${text}`));
   const given = new Map<string, RawSetting>();
   for (const [name, value] of Object.entries(values)) {
     const node = document.get(name, true) as { range?: [number, number, number] } | undefined;
     const from = locationOf(node?.range?.[0] ?? 0);
+    const advice = REMOVED_OPTIONS.get(name);
+    if (advice !== undefined) {
+      if (isDerived) continue;
+      throw new SyncerError('CONFIG_INVALID', `${from}: ${name} has been removed: ${advice}`);
+    }
     if (!NAMES.includes(name as (typeof NAMES)[number])) {
       throw new SyncerError('CONFIG_INVALID', `${from}: unknown option ${name}${hint(name)}`);
     }
@@ -88,7 +102,6 @@ export function readConfigFile(path: string): Map<string, RawSetting> {
     }
     if (value !== null) given.set(name, { value, origin: 'file', from });
   }
-  const isDerived = Object.values(DERIVED_FILE_COMMENTS).some(text => source.includes(`# ${text}`));
   if (isDerived) spellOut(given);
   return given;
 }

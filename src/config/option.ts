@@ -68,7 +68,6 @@ const COMMANDS = [
   'status',
   'log-dump',
   'auth',
-  'snapshot-export',
   'history',
   'undo',
   'gateway',

@@ -27,7 +27,6 @@ export const OPTIONS_OF_COMMAND: Readonly<Record<string, Command>> = {
   leave: 'leave',
   reset: 'log-dump',
   'log dump': 'log-dump',
-  'snapshot export': 'snapshot-export',
   'auth held': 'auth',
   'auth settle': 'auth',
   promote: 'promote',

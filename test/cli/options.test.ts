@@ -104,7 +104,6 @@ const REQUIRED_WORDS: Readonly<Record<string, readonly string[]>> = {
   restore: ['--out=restored.db'],
   'auth settle': ['alice'],
   completion: ['bash'],
-  'snapshot export': ['--out=backup.db'],
   'snapshot inspect': ['backup.db'],
 };
 

@@ -62,7 +62,6 @@ test.each<[Configuration, GivenFlags, string]>([
   ['watch', { referenceMember: 'a:2379' }, '--reference-member has no effect'],
   ['watch', { listenPeerUrls: 'http://0.0.0.0:2390' }, '--listen-peer-urls has no effect'],
   ['zookeeper', { auth: 'replicate' }, '--auth has no effect with --source=zookeeper'],
-  ['zookeeper', { publishName: true }, '--publish-name has no effect'],
   ['zookeeper', { logMaxSize: '1GiB' }, '--log-max-size has no effect'],
   ['replica', { maxTxnOps: '128' }, '--max-txn-ops has no effect with --mode=replica'],
   [
@@ -96,7 +95,6 @@ test.each<[Configuration, GivenFlags, string]>([
   ['replica', { excludePrefix: 'a/' }, '--exclude-prefix'],
   ['replica', { destPrefix: 'a/' }, '--dest-prefix'],
   ['replica', { noDestPrefix: true }, '--no-dest-prefix'],
-  ['replica', { publishName: true }, '--publish-name'],
 ])('%s refuses %j', (configuration, flags, flag) => {
   const refusal = {
     code: 'CONFIG_INVALID',

@@ -8,6 +8,11 @@ import { CertificateFolder } from '../kit/certs.ts';
 
 /* Values that could be taken for something else. */
 
+const DERIVED_HEADERS = [
+  '# The options of the last start, for commands. Each start overwrites this file.',
+  '# Written by `etcd-syncer init`.\n\n# This file is part of an emergency kit.',
+];
+
 function loadFile(text: string, flags: GivenFlags = {}): Config {
   using folder = new CertificateFolder();
   return loadConfig({ config: folder.write('config.yaml', text), ...flags }, {});
@@ -32,15 +37,27 @@ describe('an ambiguous value', () => {
     expect(config).toMatchObject({ historyRetention: 0, leaseTtlFloor: 90 });
   });
 
-  test.each([
-    '# The options of the last start, for commands. Each start overwrites this file.',
-    '# Written by `etcd-syncer init`.\n\n# This file is part of an emergency kit.',
-  ])('keeps its meaning in a file that release 0.6.0 derived (%#)', header => {
-    const config = loadFile(
-      `${header}\nprefix: /app/\ndest-prefix: ""\nhistory-retention: "24"\nsnapshot-rate-limit: 100Mb`,
+  test.each(DERIVED_HEADERS)(
+    'keeps its meaning in a file that release 0.6.0 derived (%#)',
+    header => {
+      const config = loadFile(
+        `${header}\nprefix: /app/\ndest-prefix: ""\nhistory-retention: "24"\nsnapshot-rate-limit: 100Mb`,
+      );
+      expect(config).toMatchObject({ historyRetention: 24, snapshotRateLimit: 100e6 });
+      expect(keyFilterOf(config).text).toBe('[["/app/"],[],""]');
+    },
+  );
+});
+
+describe('an option that has been removed', () => {
+  test("is refused in the operator's file, with advice", () => {
+    expect(() => loadFile('join: true\npublish-name: true')).toThrow(
+      /config.yaml:2:15: publish-name has been removed: delete this line/,
     );
-    expect(config).toMatchObject({ historyRetention: 24, snapshotRateLimit: 100e6 });
-    expect(keyFilterOf(config).text).toBe('[["/app/"],[],""]');
+  });
+
+  test.each(DERIVED_HEADERS)('is ignored in a file that release 0.6.0 derived (%#)', header => {
+    expect(loadFile(`${header}\npublish-name: true\njoin: true`).join).toBe(true);
   });
 });
 

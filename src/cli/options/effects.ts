@@ -13,7 +13,6 @@ const READING = [
   'restore',
   'auth held',
   'log dump',
-  'snapshot export',
   'snapshot inspect',
 ];
 

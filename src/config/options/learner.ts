@@ -68,14 +68,6 @@ export const LEARNER_OPTIONS = {
     commands: COMMANDS_USING.learner,
     appliesTo: APPLIES.learner,
   },
-  publishName: {
-    schema: flag,
-    default: false,
-    help: "publish --name so that `member list` shows the learner as started; this adds an entry to the primary's log, and is postponed while that may be unsafe",
-    commands: ['run'],
-    appliesTo: ['raft'],
-    refusedIn: { replica: 'publishing a name is supported in mirror mode only' },
-  },
 } as const satisfies OptionTable;
 
 export interface LearnerConfig extends ValuesOf<typeof LEARNER_OPTIONS> {}

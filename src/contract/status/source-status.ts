@@ -48,17 +48,8 @@ export interface SourcePeer {
   readonly lastError: string | undefined;
 }
 
-/** The outcome of --publish-name, which gives the learner a name in the source's member list. */
-export interface PublishStatus {
-  readonly state: 'waiting' | 'refused' | 'proposed' | 'published';
-  /** Why it was refused. */
-  readonly reason?: string;
-}
-
 /** The sections of /status that depend on the kind of source. */
 export interface SourceSections {
-  /** With --publish-name. */
-  readonly publish?: PublishStatus;
   /**
    * Present if the source is known to have v2 API keys, which are not replicated. `writes` counts
    * the v2 writes skipped since the process started.

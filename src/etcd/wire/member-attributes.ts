@@ -1,17 +1,13 @@
 import { Writer } from './cursor.ts';
 
 /*
- * Encodes the entry that gives etcd-syncer's learner a name in the source's member list, the way
- * members publish their name and client URLs (EtcdServer.publish, publishV3):
+ * Encodes the entry that sets a member's name and client URLs (EtcdServer.publishV3):
  *
- *   3.4, 3.5  a bare v2 Request: 1 ID, 2 "PUT", 3 "/0/members/<hex>/attributes",
- *             4 JSON of membership.Attributes; all other fields except 8 and 17 are zero or
- *             empty (see internal-raft-request.ts)
- *   3.6, 3.7  InternalRaftRequest: 100 header { 1 ID },
- *             1301 { 1 member_ID, 2 { 1 name, 2 client_urls* } }
+ *   InternalRaftRequest: 100 header { 1 ID }, 1301 { 1 member_ID, 2 { 1 name, 2 client_urls* } }
  *
- * A malformed entry crashes members permanently. The encoders therefore write exactly these forms,
- * and the tests compare their output with entries written by each etcd version.
+ * A malformed entry stays in the log, and crashes members at every start. The tests therefore
+ * compare the encoder's output with entries that etcd has written. etcd 3.4 does not know field
+ * 1301, and crashes on it in the same way.
  */
 
 /** Names that need no escaping in JSON and are the same bytes in UTF-8. */
@@ -27,28 +23,8 @@ export interface MemberAttributes {
   readonly memberId: bigint;
   /** Up to 64 letters, digits, dots, dashes and underscores. */
   readonly name: string;
-  /** Empty for etcd-syncer's learner, which serves no clients. */
+  /** Empty for a member that serves no clients. */
   readonly clientUrls: readonly string[];
-}
-
-/** Encodes an attributes entry as 3.4 and 3.5 do. Throws RangeError for invalid attributes. */
-export function encodeV2Attributes(attributes: MemberAttributes): Uint8Array {
-  validateAttributes(attributes);
-  const { requestId, memberId, name, clientUrls } = attributes;
-  // Go omits an empty list (omitempty).
-  const value = clientUrls.length === 0 ? { name } : { name, clientURLs: clientUrls };
-  const writer = new Writer();
-  writer
-    .int64Field(1, requestId)
-    .textField(2, 'PUT')
-    .textField(3, `/0/members/${memberId.toString(16)}/attributes`)
-    .textField(4, JSON.stringify(value))
-    .boolField(5, false)
-    .textField(6, '')
-    .uintField(7, 0);
-  // Expiration, Wait, Since, Recursive, Sorted, Quorum, Time, Stream. PrevExist (8) would be a condition.
-  for (let field = 9; field <= 16; field += 1) writer.uintField(field, 0);
-  return writer.finish();
 }
 
 /** Encodes an attributes entry as 3.6 and 3.7 do. Throws RangeError for invalid attributes. */
@@ -62,7 +38,7 @@ export function encodeMemberAttrSet(attributes: MemberAttributes): Uint8Array {
   return new Writer().bytesField(100, header).bytesField(1301, request).finish();
 }
 
-/** etcd accepts more names and URLs than the encoders do. */
+/** etcd accepts more names and URLs than the encoder does. */
 export function areEncodable({
   name,
   clientUrls,

@@ -28,9 +28,7 @@ import { inOrderOf } from '../membership/source-members.ts';
 import { GzipShortcut } from './gzip-shortcut.ts';
 import { hashPasswords } from './hash-passwords.ts';
 import { LearnerWatch } from './learner-watch.ts';
-import { askMember } from './member-answers.ts';
 import { PeerTracker } from './peer-tracker.ts';
-import { Publisher } from './publisher.ts';
 import { RaftEvents } from './raft-events.ts';
 import { RaftNode } from './raft-node.ts';
 import { ReadIndex } from './read-index.ts';
@@ -51,8 +49,6 @@ export interface SourceLinkOptions {
   readonly snapshotOut: string | undefined;
   /** Cancels requests to the source. */
   readonly signal: AbortSignal;
-  /** True once the destination has everything that was committed before this start. */
-  readonly isCaughtUp: () => boolean;
   readonly onCommitted: (commit: number) => void;
   /**
    * Called when more entries have been fsynced. Setting it also removes the pause between fsyncs.
@@ -102,8 +98,6 @@ export class SourceLink {
   readonly shortcut: GzipShortcut;
   /** undefined without --source-endpoints. */
   readonly majority: Majority | undefined;
-  /** undefined without --publish-name. */
-  readonly publisher: Publisher | undefined;
   readonly #context: RunContext;
   readonly #options: SourceLinkOptions;
   readonly #peers: PeerTracker;
@@ -126,7 +120,6 @@ export class SourceLink {
   #lastMessageMs: number | undefined;
   /** When part of an append last arrived. */
   #arrivedMs = Number.NEGATIVE_INFINITY;
-  #publishing: Promise<void> | undefined;
   /** The commit index at which a snapshot was last refused in order to keep the backlog. */
   #refusedSnapshotAt: number | undefined;
 
@@ -269,7 +262,6 @@ export class SourceLink {
       waitForBacklog: () => this.#snapshotGuard.waitForBacklog(),
       signal,
     });
-    this.publisher = config.publishName ? this.#buildPublisher() : undefined;
   }
 
   /** Milliseconds since the last message from the source; undefined before the first. */
@@ -334,7 +326,6 @@ export class SourceLink {
     await this.transport.start(this.members, signal);
     this.#updatePeers();
     if (membership.isVoter) this.#membershipWatch.handlePromoted();
-    this.#publishing = this.publisher?.run(this.#options.signal);
     void this.leaderCommit.run();
     void this.#failOnLearnerLoss();
   }
@@ -382,7 +373,6 @@ export class SourceLink {
     await this.transport.stop();
     this.majority?.[Symbol.dispose]();
     await this.shortcut.idle();
-    await this.#publishing;
     await this.#versions.idle();
     await this.#savingPeers;
     await this.node.stop();
@@ -614,27 +604,6 @@ export class SourceLink {
           this.#membershipWatch.handleMemberList(members);
         },
       },
-    });
-  }
-
-  #buildPublisher(): Publisher {
-    const { config, logger, errors } = this.#context;
-    const { membership, source, storage, isCaughtUp } = this.#options;
-    return new Publisher({
-      memberId: membership.memberId,
-      name: config.name,
-      logger,
-      isReady: () =>
-        isCaughtUp() && !this.#membershipWatch.isPromoted && this.learner.leader !== 0n,
-      commit: () => this.node.commit,
-      // The last entry applied to the local state. The destination may not have confirmed it yet.
-      resolved: () => storage.state.resolved.index,
-      membership: () => storage.state.membership,
-      others: () => this.#peers.others,
-      ask: member => askMember(source.http, membership.clusterId, member),
-      propose: data => this.node.propose(this.learner.proposals.propose(data)),
-      report: error => errors.report(error),
-      now: () => performance.now(),
     });
   }
 }

@@ -164,7 +164,6 @@ export class Pipeline {
     this.source = options.source.openStream({
       signal: this.#abort.signal,
       isPassive: () => false,
-      isCaughtUp: () => this.phase === 'replicating',
       checkpoint: () => this.destination.writer.checkpoint,
       held: () => this.destination.auth?.held ?? [],
       onCommitted: commit => this.#onCommitted(commit),

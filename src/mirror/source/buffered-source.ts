@@ -148,7 +148,6 @@ export function idleConsumer(): SourceConsumer {
   return {
     signal: new AbortController().signal,
     isPassive: () => true,
-    isCaughtUp: () => false,
     checkpoint: ignore,
     held: () => [],
     onCommitted: ignore,
@@ -190,7 +189,6 @@ class SourceRelay implements SourceConsumer {
   }
 
   readonly isPassive = (): boolean => this.#consumer.isPassive();
-  readonly isCaughtUp = (): boolean => this.#consumer.isCaughtUp();
   readonly checkpoint: SourceConsumer['checkpoint'] = () => this.#consumer.checkpoint();
   readonly held: SourceConsumer['held'] = () => this.#consumer.held();
   readonly onCommitted = (index: number): void => this.#consumer.onCommitted(index);

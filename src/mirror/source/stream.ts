@@ -63,8 +63,6 @@ export interface SourceConsumer extends SourceEvents {
    * skip requests that only a writer needs.
    */
   readonly isPassive: () => boolean;
-  /** True once the destination has everything that was committed before this process connected. */
-  readonly isCaughtUp: () => boolean;
   /** The changes to users and roles that could not be replicated. */
   readonly held: () => readonly HeldItem[];
   /** Called when `hidesAuth` has become true. */

@@ -146,7 +146,6 @@ export class Receiver {
       storage,
       signal,
       isIgnored: isVirtual,
-      isCaughtUp: () => true,
       onCommitted: offer,
       onDurable: offer,
       onLeaderCommit: offer,

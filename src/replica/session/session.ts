@@ -567,7 +567,6 @@ export class ReplicaSession {
       isIgnored: isVirtual,
       isSourceLocal: () => this.#sites.isLocal('source'),
       snapshotOut: undefined,
-      isCaughtUp: () => true,
       onCommitted: commit => {
         this.#lag.committed(commit, performance.now());
         this.#advanceCommit();

@@ -1,6 +1,6 @@
+import * as z from 'zod';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
-import { parseVersionResponse } from '../../learner/node/member-answers.ts';
 import {
   allAuthorizeNestedTxns,
   mayDiffer,
@@ -9,6 +9,8 @@ import {
   requireCompatibleVersions,
 } from '../cluster/versions.ts';
 import type { StandbyLink } from '../peer/standby-link.ts';
+
+const VERSION_RESPONSE = z.object({ etcdcluster: z.string() });
 
 interface VersionCheckerOptions {
   /** Returns the etcd versions of the source's members; empty while they are unknown. */
@@ -65,7 +67,7 @@ export class VersionChecker {
       report(new SyncerError('STANDBY_RELEASE_DIFFERS', text));
     }
     if (standbyVersions.length < members().length || standby.body === undefined) return;
-    const current = parseVersionResponse(standby.body).cluster;
+    const current = VERSION_RESPONSE.parse(JSON.parse(standby.body)).etcdcluster;
     const next = current ? newClusterVersion(current, standbyVersions) : undefined;
     if (next !== undefined) raiseClusterVersion(next);
   }

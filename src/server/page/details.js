@@ -204,7 +204,7 @@ function switchoverRows(switchover) {
 
 /** @param {Status} status */
 function renderDestination(status) {
-  const { phase, destination, check, ha, publish, replica } = status;
+  const { phase, destination, check, ha, replica } = status;
   /** @type {(label: string, value: number | undefined, format?: typeof exact) => [string, string][]} */
   const row = (label, value, format = exact) =>
     value === undefined ? [] : [[label, format(value)]];
@@ -245,9 +245,6 @@ function renderDestination(status) {
     ...row('retries', destination.retries),
     ...log,
     ...checkRows(check),
-    .../** @type {[string, string][]} */ (
-      publish === undefined ? [] : [['member name', publish.state]]
-    ),
   ]);
 }
 

@@ -4,7 +4,7 @@ import { Writer } from '../../../src/etcd/wire/cursor.ts';
 import { decodePayload } from '../../../src/etcd/wire/internal-raft-request.ts';
 import {
   encodeMemberAttrSet,
-  encodeV2Attributes,
+  type MemberAttributes,
 } from '../../../src/etcd/wire/member-attributes.ts';
 import { type Entry, EntryType, type TxnRequest } from '../../../src/etcd/wire/types.ts';
 import { classifyProposal } from '../../../src/replica/core/proposal.ts';
@@ -44,6 +44,16 @@ function txnOf(data: Uint8Array): TxnRequest {
   if (payload.kind !== 'v3' || payload.request.kind !== 'txn') throw new Error('no txn');
   expect(payload.header.id).toBe(7n);
   return payload.request;
+}
+
+/** The bare v2 request in which members of etcd 3.4 and 3.5 publish their attributes. */
+function encodeV2Attributes({ memberId, name }: MemberAttributes): Uint8Array {
+  return new Writer()
+    .int64Field(1, 1n)
+    .textField(2, 'PUT')
+    .textField(3, `/0/members/${memberId.toString(16)}/attributes`)
+    .textField(4, JSON.stringify({ name }))
+    .finish();
 }
 
 describe("rewriting source entries for the standby's log", () => {

@@ -5,8 +5,8 @@ import { EntryType } from '../../../src/etcd/wire/types.ts';
 import { type Action, inTurn, option } from '../world/actions.ts';
 import type { Stage } from '../world/stage.ts';
 import { feature, WHOLE_LOG } from './feature.ts';
-import { quiet, stopClients } from './steps/clients.ts';
-import { leaderOf, memberOf } from './steps/clusters.ts';
+import { stopClients } from './steps/clients.ts';
+import { leaderOf } from './steps/clusters.ts';
 import { exitsWith, fails, type Line } from './steps/commands.ts';
 import { WAIT_MS, wait } from './steps/flow.ts';
 import { put, putLarge, remove } from './steps/keys.ts';
@@ -171,43 +171,4 @@ feature(
     },
     startAll,
   ],
-);
-
-const NAME = 'mirror-1';
-const isNamed =
-  (name: string): Action =>
-  async stage => {
-    const listed = playedMembers(stage).map(each => [each.name, each.clientUrls, each.isLearner]);
-    assert.deepEqual(listed, [[name, [], true]]);
-  };
-const untilPublished = inTurn(
-  untilStatus(({ publish }) => publish?.state === 'published'),
-  isNamed(NAME),
-);
-
-feature(
-  'publish-name',
-  "the learner's name is published once, and only while all members are up",
-  ['mirror'],
-  [
-    quiet,
-    async stage => memberOf(stage, 'primary', -1).crash(),
-    option('publish-name', true),
-    option('name', NAME),
-    reboot,
-    untilStatus(({ publish }) => publish?.state === 'refused'),
-    untilError('PUBLISH_REFUSED'),
-    isNamed(''),
-    startAll,
-    untilPublished,
-    kill('primary'),
-    startAll,
-    isNamed(NAME),
-    async stage => {
-      const { log } = memberOf(stage, 'primary', -1);
-      await inTurn(reboot, untilPublished, wait(10))(stage);
-      assert.equal(log.slice(0).filter(({ data }) => Buffer.from(data).includes(NAME)).length, 1);
-    },
-  ],
-  { ...THREE_AT_PRIMARY, ...WHOLE_LOG },
 );

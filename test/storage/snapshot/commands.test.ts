@@ -1,19 +1,9 @@
-import { createHash } from 'node:crypto';
-import {
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  statSync,
-  symlinkSync,
-  utimesSync,
-  writeFileSync,
-} from 'node:fs';
-import { join } from 'node:path';
+import { readdirSync, readFileSync, statSync, symlinkSync } from 'node:fs';
 import { Command } from 'commander';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { snapshotCommand } from '../../../src/cli/inspect/snapshot.ts';
 import { META_BYTES } from '../../../src/etcd/bbolt/meta.ts';
-import { RECEIVING_PREFIX } from '../../../src/storage/snapshot/pending-snapshots.ts';
+import { exportSnapshot } from '../../../src/storage/snapshot/export.ts';
 import { SnapshotFile } from '../../../src/storage/snapshot/snapshot-file.ts';
 import { Folder, withTrailer } from './file.ts';
 import { metaPage } from './image.ts';
@@ -178,21 +168,20 @@ describe('snapshot inspect', () => {
   });
 });
 
-describe('snapshot export', () => {
+describe('exporting a database', () => {
   test('writes the database and its SHA-256 to a file that only the owner can access', async () => {
     using folder = new Folder();
     const out = folder.path('out.db');
-    const printed = await run('export', `--snapshot=${folder.write(database)}`, `--out=${out}`);
+    await exportSnapshot(folder.write(database), out);
     expect(readFileSync(out).equals(withTrailer(database))).toBe(true);
     expect(statSync(out).mode & 0o777).toBe(0o600);
-    expect(printed).toContain(createHash('sha256').update(database).digest('hex'));
     expect(readdirSync(folder.dir).sort()).toEqual(['file.db', 'out.db']);
   });
 
   test('keeps an existing hash', async () => {
     using folder = new Folder();
     const source = folder.write(withTrailer(database));
-    await run('export', `--snapshot=${source}`, `--out=${folder.path('out.db')}`);
+    await exportSnapshot(source, folder.path('out.db'));
     expect(readFileSync(folder.path('out.db')).equals(readFileSync(source))).toBe(true);
   });
 
@@ -200,14 +189,14 @@ describe('snapshot export', () => {
     using folder = new Folder();
     const source = folder.write(database);
     const out = folder.write(Buffer.from('mine'), 'out.db');
-    await expect(run('export', `--snapshot=${source}`, `--out=${out}`)).rejects.toMatchObject({
+    await expect(exportSnapshot(source, out)).rejects.toMatchObject({
       code: 'SNAPSHOT_WRITE',
     });
     expect(readFileSync(out, 'utf8')).toBe('mine');
     // The output path is checked before the database is read.
-    await expect(
-      run('export', `--snapshot=${folder.path('missing')}`, `--out=${out}`),
-    ).rejects.toMatchObject({ code: 'SNAPSHOT_WRITE' });
+    await expect(exportSnapshot(folder.path('missing'), out)).rejects.toMatchObject({
+      code: 'SNAPSHOT_WRITE',
+    });
   });
 
   test('does not overwrite a path that turns out to be taken only after the copy is complete', async () => {
@@ -215,9 +204,10 @@ describe('snapshot export', () => {
     const out = folder.path('out.db');
     // A dangling symlink looks like a missing file, but its name is taken.
     symlinkSync(folder.path('nowhere'), out);
-    await expect(
-      run('export', `--snapshot=${folder.write(database)}`, `--out=${out}`),
-    ).rejects.toMatchObject({ code: 'SNAPSHOT_WRITE', message: `${out} already exists` });
+    await expect(exportSnapshot(folder.write(database), out)).rejects.toMatchObject({
+      code: 'SNAPSHOT_WRITE',
+      message: `${out} already exists`,
+    });
     expect(readdirSync(folder.dir).sort()).toEqual(['file.db', 'out.db']);
   });
 
@@ -246,58 +236,12 @@ describe('snapshot export', () => {
     using folder = new Folder();
     const damaged = Buffer.from(database).fill(0xff, 3 * 4_096, 4 * 4_096);
     const source = folder.write(damaged);
+    await expect(exportSnapshot(source, folder.path('out.db'))).rejects.toMatchObject({
+      code: 'SNAPSHOT_DAMAGED',
+    });
     await expect(
-      run('export', `--snapshot=${source}`, `--out=${folder.path('out.db')}`),
-    ).rejects.toMatchObject({ code: 'SNAPSHOT_DAMAGED' });
-    await expect(
-      run('export', `--snapshot=${folder.write(database)}`, `--out=${folder.path('no/out.db')}`),
+      exportSnapshot(folder.write(database), folder.path('no/out.db')),
     ).rejects.toMatchObject({ code: 'SNAPSHOT_WRITE' });
     expect(readdirSync(folder.dir)).toEqual(['file.db']);
-  });
-
-  test('exports the newest complete snapshot in a data directory', async () => {
-    using folder = new Folder();
-    const dir = folder.path('snapshot');
-    mkdirSync(dir);
-    for (const [name, revision, time] of [
-      ['a.db', 7, 300],
-      ['b.db', 8, 200],
-      ['c.txt', 9, 900],
-    ] as const) {
-      const data = etcdImage({ key: [row(revision, 'k')] }).build();
-      writeFileSync(join(dir, name), data);
-      utimesSync(join(dir, name), time, time);
-    }
-    // The source failed while sending this snapshot.
-    writeFileSync(join(dir, `${RECEIVING_PREFIX}1.db`), 'half of it');
-    const out = folder.path('out.db');
-    expect(await run('export', `--data-dir=${folder.dir}`, `--out=${out}`)).toContain('a.db');
-    expect(JSON.parse(await run('inspect', out, '--json')).revision).toBe('7');
-  });
-
-  test('reads the data directory from the configuration file, unless --snapshot is given', async () => {
-    using folder = new Folder();
-    mkdirSync(folder.path('snapshot'));
-    const received = folder.write(database, 'snapshot/received.db');
-    const other = folder.write(database);
-    const config = `--config=${folder.write(Buffer.from(`data-dir: ${folder.dir}\n`), 'config.yaml')}`;
-    expect(await run('export', config, `--out=${folder.path('a')}`)).toContain(`from ${received}`);
-    expect(
-      await run('export', config, `--snapshot=${other}`, `--out=${folder.path('b')}`),
-    ).toContain(`from ${other}`);
-  });
-
-  test('rejects --snapshot together with the --data-dir flag', async () => {
-    await expect(run('export', '--snapshot=x', '--data-dir=y', '--out=z')).rejects.toMatchObject({
-      code: 'CONFIG_INVALID',
-    });
-  });
-
-  test('fails if the data directory has no snapshot', async () => {
-    using folder = new Folder();
-    const args = [`--data-dir=${folder.dir}`, `--out=${folder.path('z')}`];
-    await expect(run('export', ...args)).rejects.toMatchObject({ code: 'SNAPSHOT_READ' });
-    mkdirSync(folder.path('snapshot'));
-    await expect(run('export', ...args)).rejects.toMatchObject({ code: 'SNAPSHOT_READ' });
   });
 });

@@ -83,14 +83,6 @@ export const LEARNER_ERRORS = {
       'etcd-syncer keeps running. It replicates nothing until it has rejoined, or the leader has changed or given up',
     appliesTo: APPLIES.learner,
   },
-  PUBLISH_REFUSED: {
-    what: '--publish-name is postponed, so `etcdctl member list` at the primary still shows etcd-syncer as unstarted.',
-    why: 'A member of the primary does not respond, or an upgrade, downgrade or membership change is in progress; the message says which. Publishing the name now could crash a member that runs a different minor version.',
-    action:
-      'No action is needed. Replication does not depend on the name, and etcd-syncer tries again every few seconds.',
-    effect: 'reported',
-    appliesTo: ['raft'],
-  },
   PEER_NOT_DIALED: {
     what: "No member of the primary has connected to etcd-syncer's peer URL.",
     why: 'DNS, a firewall, a network policy or --listen-peer-urls keeps the members from reaching the URL in --initial-advertise-peer-urls. Replication works for now, but stalls as soon as the primary has to send a snapshot.',

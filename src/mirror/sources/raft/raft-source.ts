@@ -98,7 +98,6 @@ export class RaftSource implements SourceStream {
       onPromoted: options.onPromoted,
       holdsBacklog: commit => this.#holdsBacklog(commit),
       signal: consumer.signal,
-      isCaughtUp: consumer.isCaughtUp,
       checkpoint: consumer.checkpoint,
       onCommitted: commit => {
         consumer.onCommitted(commit);
@@ -198,11 +197,9 @@ export class RaftSource implements SourceStream {
   }
 
   stats(): SourceStats {
-    const { publisher } = this.#link;
-    const sections: SourceSections = {
-      ...(publisher && { publish: publisher.status }),
-      ...(this.v2Keys.exist && { v2_keys: { writes: this.v2Keys.writes } }),
-    };
+    const sections: SourceSections = this.v2Keys.exist
+      ? { v2_keys: { writes: this.v2Keys.writes } }
+      : {};
     return {
       ...learnerStats(this.#link, this.#options.membership),
       backlog: this.#storage.log,

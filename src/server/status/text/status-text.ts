@@ -19,11 +19,7 @@ import type { HaStatus } from '../../../contract/status/ha-status.ts';
 import { describeOldSource } from '../../../contract/status/old-source-status.ts';
 import { describePrimary } from '../../../contract/status/primary-status.ts';
 import { describeRehearsal } from '../../../contract/status/rehearsal-status.ts';
-import type {
-  PublishStatus,
-  WatchStatus,
-  ZooKeeperStatus,
-} from '../../../contract/status/source-status.ts';
+import type { WatchStatus, ZooKeeperStatus } from '../../../contract/status/source-status.ts';
 import { describeHistory } from '../../../history/record/status.ts';
 import { hasLag, hasLearner, isBacklogKnown, isLagKnown, isSilent, POSITIONS } from '../figures.ts';
 import { describeConditions, describeVerdict } from '../overview/verdict.ts';
@@ -97,7 +93,6 @@ export function mainRows(status: AssessedStatus): readonly Row[] {
     ['FALLBACK path', fallbackPaths(status).join('; ') || undefined],
     ['peer URL', isReachedBySource(status) ? undefined : NOT_REACHED],
     ['last direct write', replica?.forwards_writes ? describeDirectWrite(status) : undefined],
-    ['member name', status.publish && describePublish(status.publish)],
     ['check', check && describeCheck(check)],
     ['auth held', auth_held.map(({ what }) => what).join('; ') || undefined],
     ['watch', watch && describeWatch(watch)],
@@ -317,10 +312,6 @@ function describeInstance({ role, replica, writer, standby, standbys }: HaStatus
   const { warm, durable, lag_entries } = standby;
   const position = warm ? `${formatEntries(lag_entries)} behind it` : 'not following it';
   return `${replica}, passive: ${active}, ${position}, log up to ${durable}`;
-}
-
-function describePublish({ state, reason }: PublishStatus): string {
-  return reason === undefined ? state : `${state}: ${reason}`;
 }
 
 /** Describes the single connection of a watch or a ZooKeeper session. */
