@@ -36,7 +36,7 @@ export async function twoInstances(sample: Sample): Promise<void> {
   await sample.source.put(`${DATA}followed`, 'again');
   await sample.destination.untilValue(`${DATA}followed`, 'again');
   const { confirmed } = (await active.status()).positions;
-  await passive.until(({ ha }) => ha?.standby?.warm === true && ha.standby.confirmed >= confirmed);
+  await passive.until(({ ha }) => ha?.passive?.warm === true && ha.passive.confirmed >= confirmed);
   await stop(passive);
   await stop(active);
   const records = [...(await sample.destination.keys('__etcd_syncer__/')).values()];

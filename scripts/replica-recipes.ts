@@ -202,7 +202,7 @@ function standbyOnlyArgs({ destination }: Sample): string[] {
 async function startInstances(sample: Sample): Promise<{ active: Syncer; passive: Syncer }> {
   const active = await replicate(sample);
   const passive = await sample.run(1);
-  await passive.until(({ ha }) => ha?.standby?.warm === true);
+  await passive.until(({ ha }) => ha?.passive?.warm === true);
   const hasStoredOther = (instance: number): boolean => {
     const stored = readFileSync(join(sample.dataDir(instance), 'learner-urls.json'), 'utf8');
     return (

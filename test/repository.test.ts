@@ -200,9 +200,9 @@ const LINK = /\]\((?!https?:)([^)#\s]*)(?:#([^)\s]+))?\)/g;
 
 /** Returns the link anchors of a page's headings. */
 function anchorsOf(path: string): string[] {
-  const headings = readFileSync(path, 'utf8').matchAll(/^#+ (.*)$/gm);
-  return [...headings].map(([, title = '']) =>
-    title
+  const headings = readFileSync(path, 'utf8').matchAll(/^#+ (.*)$|^<a id="(.*)">/gm);
+  return [...headings].map(([, title, id = '']) =>
+    (title ?? id)
       .toLowerCase()
       .replaceAll(/[^\p{L}\p{N}\s_-]/gu, '')
       .replaceAll(' ', '-'),

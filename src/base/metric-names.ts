@@ -35,9 +35,6 @@ function appliesTo<Rows extends Record<string, object>>(
 /**
  * All metrics, grouped by the configurations (combinations of --source and --mode) that export
  * them. Dashboards, alerts and docs/reference/generated/metrics.md are checked against this table.
- *
- * Published names never change: "standby" in a metric's name means a passive instance under --ha,
- * whereas in a help text it means the destination cluster.
  */
 export const METRICS = {
   ...appliesTo(APPLIES.always, {
@@ -100,17 +97,17 @@ export const METRICS = {
       '99.9th percentile of the event loop delay since the last scrape, sampled every 100 ms.',
     ),
     etcd_syncer_role: gauge(
-      "1 for this instance's role with --ha: writer (active), standby (passive), or candidate while no instance is active.",
+      "1 for this instance's role with --ha: writer (active), passive, or candidate while no instance is active.",
       'role',
     ),
     etcd_syncer_takeovers_total: counter('Times that this instance became active, with --ha.'),
-    etcd_syncer_standby_warm: gauge(
+    etcd_syncer_passive_warm: gauge(
       '1 while this passive instance follows the active one and has its state, so that it can take over without a snapshot.',
     ),
-    etcd_syncer_standby_lag_entries: gauge(
+    etcd_syncer_passive_lag_entries: gauge(
       'Committed entries that the active instance has and this passive instance lacks.',
     ),
-    etcd_syncer_standbys: gauge(
+    etcd_syncer_passive_instances: gauge(
       'Passive instances that follow this instance; 0 if each instance follows the source directly.',
     ),
     etcd_syncer_condition: gauge(

@@ -78,7 +78,8 @@ function spellOutLinks(text: string): string {
 
 /** Returns the runbook of each alert, by the alert's name. */
 function readRunbooks(): ReadonlyMap<string, string> {
-  const sections = readFileSync(RUNBOOKS, 'utf8').split(/^## /m);
+  // An HTML anchor before a heading keeps the links to an alert's earlier name working.
+  const sections = readFileSync(RUNBOOKS, 'utf8').split(/^(?:<a id=.*\n+)?## /m);
   return new Map(
     sections.flatMap(section => {
       const [, alert, text = ''] = /^(EtcdSyncer\w+)\n(.*)/s.exec(section) ?? [];

@@ -65,7 +65,7 @@ export class Election {
     }
     const { name, url } = this.#found;
     const replica = instanceNameOf(this.#context.config);
-    return { role: 'standby', replica, writer: { name, url }, takeovers: 0 };
+    return { role: 'passive', replica, writer: { name, url }, takeovers: 0 };
   }
 
   get clusters(): ClusterIds | undefined {

@@ -170,13 +170,12 @@ export class MirrorMode implements Mode {
   status(): ModeStatus {
     const { pipeline, checks, election, promoter } = this.#instance;
     const check = checks?.last;
-    // `standbys` is the released name for the number of passive instances.
-    const standbys = pipeline && this.#driver.followers;
+    const followers = pipeline && this.#driver.followers;
     const ha = election?.status;
     return {
       phase: this.#phase,
       ...(pipeline && pipelineStatus(pipeline)),
-      ...(ha && { ha: standbys === undefined ? ha : { ...ha, standbys } }),
+      ...(ha && { ha: followers === undefined ? ha : { ...ha, passive_instances: followers } }),
       ...(check && { check }),
       destination_replaced_by: this.#instance.failoverMonitor.replacedBy,
       member_lists: this.#members.lists,
@@ -273,7 +272,7 @@ export class MirrorMode implements Mode {
   get #idleRole(): string | undefined {
     const { pipeline, election } = this.#instance;
     const { name } = this.#loop.role;
-    const isElsewhere = election?.status?.role === 'standby';
+    const isElsewhere = election?.status?.role === 'passive';
     return pipeline?.isWriting || isElsewhere || this.#isPromoted ? undefined : name;
   }
 
@@ -287,7 +286,7 @@ export class MirrorMode implements Mode {
       case 'rehearsing':
         return 'prepare';
       case 'catching-up':
-      case 'standby':
+      case 'passive':
         return 'observe';
       case 'promoted':
         return 'finish';

@@ -278,13 +278,13 @@ export function isInElection(role: Role): boolean {
 }
 
 /**
- * The released names mislead: `standby` is a passive instance, and `seating` means connecting.
+ * `seating` means connecting to the source.
  *
  * @param pipeline the phase of the latest pipeline, if this instance has had one since it became active
  */
 export function phaseOf(role: Role, pipeline: Phase | undefined): Phase {
   if (role.name === 'rehearsing' || role.name === 'discarding') return 'rehearsing';
   if (isActive(role)) return pipeline ?? 'seating';
-  if (isInElection(role)) return 'standby';
+  if (isInElection(role)) return 'passive';
   return role.name === 'paused' || role.name === 'stopped' ? 'stopped' : 'starting';
 }

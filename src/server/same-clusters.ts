@@ -16,7 +16,7 @@ export interface ClusterIds {
 /**
  * Call this before copying anything from another instance, whose address may have passed to a
  * different pair of clusters. It reads /status, where every release names both. Throws
- * INSTANCE_OTHER_CLUSTERS, or STANDBY_EARLY if the instance has no source yet.
+ * INSTANCE_OTHER_CLUSTERS, or PASSIVE_WAITING if the instance has no source yet.
  */
 export async function requireSameClusters(
   other: Pick<RunningSyncer, 'call' | 'url'>,
@@ -32,7 +32,7 @@ export async function requireSameClusters(
     source === own.destination &&
     status?.destination.cluster_id === own.source;
   if (status === undefined || !source || isReversed)
-    throw new SyncerError('STANDBY_EARLY', `${other.url} is not following the primary yet`);
+    throw new SyncerError('PASSIVE_WAITING', `${other.url} is not following the primary yet`);
   for (const side of ['source', 'destination'] as const) {
     const [theirs, ours] = [status[side].cluster_id, own[side]];
     if (theirs && ours && theirs !== ours)

@@ -22,7 +22,7 @@ beforeEach(() => void useFakeClock());
 
 function passiveOf(url: string): Partial<Status> {
   const writer = { name: url, url };
-  return { phase: 'standby', ha: { role: 'standby', replica: 'own', takeovers: 0, writer } };
+  return { phase: 'passive', ha: { role: 'passive', replica: 'own', takeovers: 0, writer } };
 }
 
 /** Loses the active instance, goes through the stages, and returns the command's result or error. */

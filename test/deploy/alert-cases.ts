@@ -52,9 +52,9 @@ export const HEALTHY: Series = {
   [series('etcd_syncer_phase', 'phase="replicating"')]: '1x180',
   [series('etcd_syncer_phase', 'phase="bootstrapping"')]: '0x180',
   [series('etcd_syncer_role', 'role="writer"')]: '1x180',
-  [series('etcd_syncer_role', 'role="standby"')]: '0x180',
-  [series('etcd_syncer_standby_warm')]: '0x180',
-  [series('etcd_syncer_standbys')]: '1x180',
+  [series('etcd_syncer_role', 'role="passive"')]: '0x180',
+  [series('etcd_syncer_passive_warm')]: '0x180',
+  [series('etcd_syncer_passive_instances')]: '1x180',
   [series('etcd_syncer_takeovers_total')]: '1x180',
   [series('etcd_syncer_destination_retries_total')]: '5x180',
   [series('etcd_syncer_consistent')]: '1x180',
@@ -150,8 +150,8 @@ export const QUIET: Readonly<Record<string, Series>> = {
     [series('etcd_syncer_source_connected')]: '0x180',
   },
   'a passive instance found differences while it was active': {
-    [series('etcd_syncer_role', 'role="standby"')]: '1x180',
-    [series('etcd_syncer_standby_warm')]: '1x180',
+    [series('etcd_syncer_role', 'role="passive"')]: '1x180',
+    [series('etcd_syncer_passive_warm')]: '1x180',
     [series('etcd_syncer_check_differences', 'kind="value"')]: '2x180',
   },
 };
@@ -199,10 +199,13 @@ export const ALERT_CASES: readonly AlertCase[] = [
     alert: 'EtcdSyncerNoWriter',
     change: { [series('etcd_syncer_role', 'role="writer"')]: '0x180' },
   },
-  { alert: 'EtcdSyncerNoStandby', change: { [series('etcd_syncer_standbys')]: '0x180' } },
   {
-    alert: 'EtcdSyncerStandbyCold',
-    change: { [series('etcd_syncer_role', 'role="standby"')]: '1x180' },
+    alert: 'EtcdSyncerNoPassiveInstance',
+    change: { [series('etcd_syncer_passive_instances')]: '0x180' },
+  },
+  {
+    alert: 'EtcdSyncerPassiveCold',
+    change: { [series('etcd_syncer_role', 'role="passive"')]: '1x180' },
   },
   {
     alert: 'EtcdSyncerTakeovers',

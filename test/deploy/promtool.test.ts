@@ -96,9 +96,9 @@ function unmet(condition: string): Series {
 test('every unmet condition fires an alert, also in a rehearsal and at a passive instance', () => {
   const passive: Series = {
     [series('etcd_syncer_phase', 'phase="replicating"')]: '0x180',
-    [series('etcd_syncer_phase', 'phase="standby"')]: '1x180',
-    [series('etcd_syncer_role', 'role="standby"')]: '1x180',
-    [series('etcd_syncer_standby_warm')]: '1x180',
+    [series('etcd_syncer_phase', 'phase="passive"')]: '1x180',
+    [series('etcd_syncer_role', 'role="passive"')]: '1x180',
+    [series('etcd_syncer_passive_warm')]: '1x180',
   };
   const firing = ['EtcdSyncerConditionUnmet'];
   expect(

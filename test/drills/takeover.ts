@@ -151,7 +151,7 @@ class TakeoverRunner {
     const isSettled = async (): Promise<boolean> => {
       const statuses = await Promise.all(this.#pair.syncers.map(syncer => syncer.status()));
       active = statuses.findIndex(isActive);
-      return active >= 0 && statuses.some(each => isWarm(each) && each.ha?.role === 'standby');
+      return active >= 0 && statuses.some(each => isWarm(each) && each.ha?.role === 'passive');
     };
     await until(isSettled, 'an active and a warm passive instance', 60_000);
     if (active === this.#activeIndex) return;

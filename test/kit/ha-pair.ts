@@ -131,5 +131,5 @@ export function isActive(status: Status): boolean {
 
 /** Whether the instance is passive and fully caught up with the active one. */
 export function isWarm(status: Status): boolean {
-  return status.ha?.standby?.warm === true && status.ha.standby.lag_entries === 0;
+  return status.ha?.passive?.warm === true && status.ha.passive.lag_entries === 0;
 }

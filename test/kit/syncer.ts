@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text as readText } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { presentStatus } from '../../src/base/http/previous-release.ts';
 import { openSocket } from '../../src/server/admin-client.ts';
 import type { AssessedStatus } from '../../src/server/status/status.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
@@ -210,7 +211,8 @@ export class Syncer {
       text.includes('[hidden]') || text.includes(' hidden name')
         ? await openSocket(new DataDir(this.dataDir))
         : undefined;
-    return ((await socket?.call({ path: '/status' })) ?? JSON.parse(text)) as AssessedStatus;
+    return ((await socket?.call({ path: '/status' })) ??
+      presentStatus(JSON.parse(text))) as AssessedStatus;
   }
 
   /**

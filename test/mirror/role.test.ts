@@ -157,7 +157,7 @@ describe('admit', () => {
 
 test.each<[Name[], string, string]>([
   [['connecting', 'replicating', 'rejoining', 'promoting', 'promoted'], 'seating', 'stalled'],
-  [['passive', 'halted'], 'standby', 'standby'],
+  [['passive', 'halted'], 'passive', 'passive'],
   [['starting', 'resetting'], 'starting', 'starting'],
   [['paused', 'stopped'], 'stopped', 'stopped'],
 ])('the phase of %j is %s, or %s with a stalled pipeline', (names, ...expected) => {

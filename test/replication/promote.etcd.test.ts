@@ -175,7 +175,7 @@ describe.concurrent('promote', () => {
       const active = await haPair.startActive(0);
       const passive = haPair.at(1);
       passive.start();
-      await passive.until(({ ha }) => ha?.role === 'standby');
+      await passive.until(({ ha }) => ha?.role === 'passive');
       await source.etcdctl(['put', 'key', 'v']);
       // Through the admin socket, without a token.
       const atPassive = async (...args: string[]): Promise<Program> => {

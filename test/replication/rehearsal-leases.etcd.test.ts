@@ -131,7 +131,7 @@ for (const [mode, version] of [
       passive.start();
       await until(async () => {
         if ((await passive.status()).ha?.role === 'writer') [active, passive] = [passive, active];
-        const isWarm = (await passive.status()).ha?.standby?.warm === true;
+        const isWarm = (await passive.status()).ha?.passive?.warm === true;
         return isWarm && (await active.status()).phase === 'replicating';
       }, 'an active and a passive instance');
       await command(REHEARSE, 0, active);

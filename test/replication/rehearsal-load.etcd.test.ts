@@ -108,7 +108,7 @@ nightlyTest('drill').for(MODES)(
       async () => {
         if ((await second.status()).ha?.role === 'writer') [first, second] = [second, first];
         const [active, passive] = [await first.status(), await second.status()];
-        return active.phase === 'replicating' && passive.ha?.standby?.warm === true;
+        return active.phase === 'replicating' && passive.ha?.passive?.warm === true;
       },
       'an active and a passive instance',
       180_000,

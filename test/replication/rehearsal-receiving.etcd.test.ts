@@ -38,7 +38,7 @@ async function startRehearsal(flags: readonly string[]) {
       syncer.start();
       await syncer.caughtUp();
       instances[1]?.start();
-      await instances[1]?.until(({ ha }) => ha?.standby?.warm === true);
+      await instances[1]?.until(({ ha }) => ha?.passive?.warm === true);
       await command(REHEARSE);
     },
     async expectReceiving(active = syncer, passive = instances[1]) {
@@ -50,7 +50,7 @@ async function startRehearsal(flags: readonly string[]) {
       await active.until(({ positions }) => positions.committed >= revision);
       const { committed } = (await active.status()).positions;
       await passive?.until(
-        ({ ha, rehearsal }) => (ha?.standby?.durable ?? 0) >= committed && rehearsal !== undefined,
+        ({ ha, rehearsal }) => (ha?.passive?.durable ?? 0) >= committed && rehearsal !== undefined,
       );
       // The status shows the rehearsal before its record is on disk.
       if (passive) await expect.poll(() => existsSync(recordOf(passive))).toBe(true);

@@ -86,7 +86,7 @@ nightlyTest('drill')('short flashes cause no takeover', { timeout }, async () =>
     await pair.sites.line.heal();
     await pair.untilReplicated();
     await sleep(6_000);
-    expect((await pair.syncers[1]?.status())?.phase, `after ${flashMs} ms`).toBe('standby');
+    expect((await pair.syncers[1]?.status())?.phase, `after ${flashMs} ms`).toBe('passive');
   }
 });
 

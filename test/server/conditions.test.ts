@@ -49,8 +49,8 @@ const WARM = { warm: true, durable: 9, confirmed: 9, lag_entries: 0 };
 
 function passive(change: Partial<NonNullable<Status['ha']>> = {}): Status {
   const writer = { name: 'one', url: 'http://one' };
-  const ha = { role: 'standby', replica: 'two', writer, takeovers: 0, standby: WARM } as const;
-  return mirror({ phase: 'standby', ha: { ...ha, ...change } });
+  const ha = { role: 'passive', replica: 'two', writer, takeovers: 0, passive: WARM } as const;
+  return mirror({ phase: 'passive', ha: { ...ha, ...change } });
 }
 
 function promoted(
@@ -226,9 +226,9 @@ test.each<[ConditionName, Condition['state'], string, Status, string?]>([
     'a held change',
     mirror({ auth_held: [{ code: 'AUTH_HELD', what: '', subject: '', since: '' }] }),
   ],
-  ['takeover', 'unmet', 'no active instance', mirror({ phase: 'standby' })],
-  ['takeover', 'unmet', 'no data', passive({ standby: { ...WARM, warm: false } })],
-  ['takeover', 'unmet', 'missing entries', passive({ standby: { ...WARM, lacks_entries: true } })],
+  ['takeover', 'unmet', 'no active instance', mirror({ phase: 'passive' })],
+  ['takeover', 'unmet', 'no data', passive({ passive: { ...WARM, warm: false } })],
+  ['takeover', 'unmet', 'missing entries', passive({ passive: { ...WARM, lacks_entries: true } })],
   [
     'takeover',
     'unmet',

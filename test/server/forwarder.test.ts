@@ -41,8 +41,8 @@ async function startInstance({
   const { routes } = new Forwarder(contextOf(config, logger), {
     haClusters: { source: 1n, destination },
     status: () => ({
-      phase: 'standby',
-      ha: { role: 'standby', replica: '', takeovers: 0, writer },
+      phase: 'passive',
+      ha: { role: 'passive', replica: '', takeovers: 0, writer },
     }),
   });
   const received: unknown[] = [];

@@ -22,7 +22,7 @@ const RECENT = ['a609976', '10dfc38', '3c29ab0', '0061478', '5d14ad3'];
 const ALL = ['a609976', '370c6cc', '10dfc38', '3c29ab0', '0061478', '5d14ad3'];
 
 async function untilWarm(passive: Syncer): Promise<void> {
-  await passive.until(({ ha }) => ha?.standby?.warm === true);
+  await passive.until(({ ha }) => ha?.passive?.warm === true);
 }
 
 async function untilLearnerIsListed({ destination }: Sample): Promise<void> {

@@ -46,7 +46,7 @@ describe.concurrent('an upgrade continues without a new copy', () => {
       const active = await sample.run(1, ['--ha', '--instance-name=b']);
       await expectReplicating(sample, active);
       const passive = await sample.run(0, ['--ha', '--instance-name=a']);
-      await passive.until(({ ha }) => ha?.standby?.warm === true);
+      await passive.until(({ ha }) => ha?.passive?.warm === true);
     });
   });
 

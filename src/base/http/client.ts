@@ -5,6 +5,7 @@ import { errorText, SyncerError } from '../errors/errors.ts';
 import { lookup } from '../net/lookup.ts';
 import type { TlsSource } from '../tls/tls.ts';
 import { clientOptions } from '../tls/tls-context.ts';
+import { presentCode, presentStatus } from './previous-release.ts';
 
 const TIMEOUT_MS = 5_000;
 const MAX_RESPONSE_BYTES = 16 * 1024 * 1024;
@@ -40,7 +41,8 @@ export interface CallOptions {
 export async function call(url: string, options: CallOptions): Promise<unknown> {
   const response = await openStream(url, options);
   try {
-    return JSON.parse(await readText(response));
+    const body: unknown = JSON.parse(await readText(response));
+    return options.path.startsWith('/status') ? presentStatus(body) : body;
   } catch (error) {
     options.signal?.throwIfAborted();
     throw unreachable(url, options.path, error);
@@ -102,10 +104,9 @@ async function readError(
 ): Promise<SyncerError> {
   const status = `${response.statusCode} ${response.statusMessage}`;
   try {
-    const { code, message, timed_out } = JSON.parse(await readText(response)) as Record<
-      string,
-      unknown
-    >;
+    const body = JSON.parse(await readText(response)) as Record<string, unknown>;
+    const { message, timed_out } = body;
+    const code = presentCode(body.code);
     // The local service's error is the command's own, so it needs no address.
     const origin = socketPath === undefined ? `${url}${path}: ` : '';
     if (isErrorCode(code))

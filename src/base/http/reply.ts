@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { ErrorCode } from '../errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../errors/errors.ts';
 import { hasTimedOut } from './client.ts';
+import { codeToSend } from './previous-release.ts';
 
 /** Size limit of a request's body, unless the route sets another. */
 const MAX_BODY_BYTES = 64 * 1024;
@@ -51,8 +52,9 @@ export function replyJson(response: ServerResponse, value: unknown, status = 200
  */
 export function replyError(response: ServerResponse, thrown: unknown): void {
   const error = toSyncerError(thrown);
-  const { code, message } = error;
-  const status = error instanceof RequestError ? error.status : (STATUS_BY_CODE[code] ?? 409);
+  const { message } = error;
+  const code = codeToSend(error.code, response.req.url ?? '');
+  const status = error instanceof RequestError ? error.status : (STATUS_BY_CODE[error.code] ?? 409);
   if (!response.req.complete) response.setHeader('Connection', 'close');
   replyJson(response, { code, message, ...(hasTimedOut(error) && { timed_out: true }) }, status);
 }

@@ -126,7 +126,7 @@ class FailbackCommand {
   async run(): Promise<FailbackResult> {
     const { client, status } = this.#server;
     const latest = failbackOf(status);
-    if (!this.#handsOver && status.ha?.role === 'standby')
+    if (!this.#handsOver && status.ha?.role === 'passive')
       throw new SyncerError('FAILBACK_REFUSED', describeActiveInstance(status.ha));
     if (this.#flags.abort === true) return await this.#abort();
     if (!this.#handsOver && hasFailedBack(status))

@@ -60,8 +60,8 @@ async function findOtherInstance(
   local: Status | undefined,
 ): Promise<string | undefined> {
   if (local?.phase === 'promoted') return undefined;
-  const { role, standbys = 0, writer } = local?.ha ?? {};
-  if (role === 'writer') return standbys > 0 ? 'a passive instance' : undefined;
+  const { role, passive_instances: followers = 0, writer } = local?.ha ?? {};
+  if (role === 'writer') return followers > 0 ? 'a passive instance' : undefined;
   if (writer !== undefined) return `instance ${writer.name}`;
   return await modeOf(context.config).findActiveInstance(context);
 }

@@ -79,7 +79,7 @@ async function promoteInProcess(
     const { promotion, ha } = status;
     printer?.show(promotion && withIgnoredOptions(promotion, request));
     printer?.explainAlarm(status);
-    if (ha?.role === 'standby') activeHint = describeActiveInstance(ha);
+    if (ha?.role === 'passive') activeHint = describeActiveInstance(ha);
     if (activeHint !== undefined || (promotion !== undefined && hasEnded(promotion))) server.stop();
   }, POLL_MS);
   try {

@@ -86,7 +86,7 @@ function endOf(status: Status, { from, to, count }: Followed): Progress | undefi
     throw new SyncerError('SWITCHOVER_FAILED', ROLLBACK_SUSPENDED);
   if ((switchover?.count ?? 0) > count) return { step: 'completed' };
   if (switchover?.pending) return undefined;
-  if (ha?.role === 'standby') {
+  if (ha?.role === 'passive') {
     const text = `this instance became passive during the switchover; ${describeActiveInstance(ha)}`;
     throw new SyncerError('INTERRUPTED', text);
   }

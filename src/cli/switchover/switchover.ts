@@ -79,7 +79,7 @@ export function switchoverCommand(parent: Command): void {
       await using server = await openOperationServer(flags, 'switchover');
       const running = server.client;
       const { ha, switchover: status = NO_SWITCHOVERS } = server.status;
-      if (ha?.role === 'standby') throw refused(describeActiveInstance(ha));
+      if (ha?.role === 'passive') throw refused(describeActiveInstance(ha));
       const active = activeSwitchover(status);
       const result = await (active === undefined || flags.dryRun === true
         ? startOrFollow(running, status, flags)

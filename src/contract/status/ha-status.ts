@@ -2,16 +2,13 @@ import type { SyncerError } from '../../base/errors/errors.ts';
 
 /**
  * The roles of an instance under --ha, by their names in /status and the metrics. `writer` is the
- * active instance, `standby` is a passive instance that follows it, and `candidate` is trying to
- * become active while no instance is.
+ * active instance, a `passive` one follows it, and a `candidate` is trying to become active while
+ * no instance is.
  */
-export const ROLES = ['candidate', 'standby', 'writer'] as const;
+export const ROLES = ['candidate', 'passive', 'writer'] as const;
 export type Role = (typeof ROLES)[number];
 
-/**
- * The --ha section of /status. In its field names, `replica` is this instance, `writer` is the
- * active instance, and `standby` is a passive one.
- */
+/** The --ha section of /status. `replica` is this instance's name, and `writer` the active instance. */
 export interface HaStatus {
   readonly role: Role;
   readonly replica: string;
@@ -30,11 +27,11 @@ export interface HaStatus {
   /** Replica mode: present while this passive instance knows that a promotion has begun. */
   readonly promoting?: true;
   /** Present while this instance is passive. */
-  readonly standby?: PassiveStatus;
+  readonly passive?: PassiveStatus;
   /** Present while this instance is passive, and could not take over. */
   readonly blocker?: TakeoverBlocker;
   /** The number of passive instances that follow this one. Present while it is active. */
-  readonly standbys?: number;
+  readonly passive_instances?: number;
 }
 
 export interface TakeoverBlocker {

@@ -1,12 +1,12 @@
 import { formatBytes, formatCount, formatSeconds } from '../../base/util/units.ts';
 
 /**
- * The phases of the process, as reported in /status and the metrics. `standby` means a passive
- * instance under --ha, and `seating` means connecting to the source.
+ * The phases of the process, as reported in /status and the metrics. `seating` means connecting to
+ * the source.
  */
 export const PHASES = [
   'starting',
-  'standby',
+  'passive',
   'seating',
   'catching-up',
   'bootstrapping',

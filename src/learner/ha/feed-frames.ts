@@ -115,10 +115,7 @@ export class FeedDecoder {
    */
   #needed = HEADER_BYTES;
 
-  /**
-   * Returns the frames that this chunk completes. Throws STANDBY_STREAM if the stream is corrupt.
-   * In that error code, "standby" means a passive instance, not the destination cluster.
-   */
+  /** Returns the frames that this chunk completes. Throws PASSIVE_STREAM if the stream is corrupt. */
   push(chunk: Buffer): FeedFrame[] {
     this.#chunks.push(chunk);
     this.#bytes += chunk.length;
@@ -200,5 +197,5 @@ function decodePositions(payload: Buffer): FeedPositions {
 }
 
 export function corruptFeed(what: string): SyncerError {
-  return new SyncerError('STANDBY_STREAM', `corrupt stream from the active instance: ${what}`);
+  return new SyncerError('PASSIVE_STREAM', `corrupt stream from the active instance: ${what}`);
 }

@@ -2,7 +2,7 @@ import { ERROR_CODES, type ErrorCode, isAboutSource } from '../../base/errors/er
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 
 /**
- * Runs `load`, converting fatal errors to STANDBY_COLD. An error at the active instance, or a lack
+ * Runs `load`, converting fatal errors to PASSIVE_COLD. An error at the active instance, or a lack
  * of disk space for its state, must not stop a passive instance, which can still take over.
  */
 export async function withoutFatalErrors<T>(what: string, load: () => Promise<T>): Promise<T> {
@@ -12,7 +12,7 @@ export async function withoutFatalErrors<T>(what: string, load: () => Promise<T>
     const { code, message } = toSyncerError(error);
     if (!isFatal(code)) throw error;
     const text = `could not load ${what}: ${message}`;
-    throw new SyncerError('STANDBY_COLD', text, {}, { cause: error });
+    throw new SyncerError('PASSIVE_COLD', text, {}, { cause: error });
   }
 }
 

@@ -37,8 +37,7 @@ import { type StepDownAnswer, StepDownRequester } from './step-down-requester.ts
  *
  * "Leader" and "follower" refer to this election, not to raft. A follower keeps a passive
  * instance's local data current, and is "warm" if a takeover could continue from that data. The
- * released role names are `writer` (active), `standby` (passive) and `candidate` (no instance is
- * active).
+ * roles are `writer` (active), `passive` and `candidate` (no instance is active).
  */
 
 /**
@@ -215,7 +214,7 @@ export class Contender<Data> {
 
   get status(): HaStatus {
     const writer = this.#period === undefined ? this.#leader : this.self;
-    const passiveRole = writer === undefined ? 'candidate' : 'standby';
+    const passiveRole = writer === undefined ? 'candidate' : 'passive';
     const blocker = this.#blocker;
     return {
       role: this.#period === undefined ? passiveRole : 'writer',
@@ -224,7 +223,7 @@ export class Contender<Data> {
       takeovers: this.#takeovers,
       ...(this.#isPromoted && { promoted: true }),
       ...(this.#haltReason === undefined ? {} : { halted: this.#haltReason.message }),
-      ...(this.#follower === undefined ? {} : { standby: this.#follower.status }),
+      ...(this.#follower === undefined ? {} : { passive: this.#follower.status }),
       ...(blocker && { blocker }),
     };
   }

@@ -148,7 +148,7 @@ export class Direction {
     if (this.protection !== undefined)
       return this.protection.hasBase && this.protection.reserves.blocker === undefined;
     const { phase, destination, ha } = this.status();
-    if (ha?.standby?.warm === true) return true;
+    if (ha?.passive?.warm === true) return true;
     const isReplicating = (this.context.promotions.current?.phase ?? phase) === 'replicating';
     return (
       isReplicating && destination?.blocked === false && this.opened?.session.isSourceLost === false
@@ -172,7 +172,7 @@ export class Direction {
       return { phase: 'starting', adoption: { step: runner.step, waiting_for: waitingFor } };
     }
     // `seating` is the released name for joining the source.
-    return { phase: this.role === 'passive' ? 'standby' : 'seating', ...ha };
+    return { phase: this.role === 'passive' ? 'passive' : 'seating', ...ha };
   }
 
   /** Performs the `starting` role. */

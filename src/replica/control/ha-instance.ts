@@ -100,15 +100,15 @@ export class HaInstance implements Instance {
       ...(active && { writer: { name: active.name, url: active.url } }),
     };
     if (this.#active)
-      return { role: 'writer', ...common, standbys: this.#feed?.followerCount ?? 0 };
+      return { role: 'writer', ...common, passive_instances: this.#feed?.followerCount ?? 0 };
     const blocker = blockerAt('destination', this.#notEnrolled) ?? this.#passive?.blocker;
     const preferred = active ? undefined : this.#preferred;
     return {
-      role: active ? 'standby' : 'candidate',
+      role: active ? 'passive' : 'candidate',
       ...common,
       ...(preferred && { preferred: { name: preferred.name, url: preferred.url } }),
       ...(this.#summary?.endReason?.kind === 'promotion' && { promoting: true }),
-      standby: this.#follower.status,
+      passive: this.#follower.status,
       ...(blocker && { blocker }),
     };
   }
@@ -316,10 +316,10 @@ export class HaInstance implements Instance {
         ? await requestEnrolment(this.#context, { sourceId, cluster, active, peers, signal }).catch(
             errorText,
           )
-        : 'no other instance is active. If all are lost, see `etcd-syncer explain STANDBY_NOT_ENROLLED`';
+        : 'no other instance is active. If all are lost, see `etcd-syncer explain PASSIVE_NOT_ENROLLED`';
       const text = `this instance has no virtual member yet: ${reason ?? 'it has asked for one'}`;
       const isNew = reason !== undefined && text !== this.#notEnrolled?.message;
-      const error = new SyncerError('STANDBY_NOT_ENROLLED', text);
+      const error = new SyncerError('PASSIVE_NOT_ENROLLED', text);
       this.#notEnrolled = error;
       this.#parts.promoter.refuseWaiting(() => error);
       await pause(ENROL_MS, signal);

@@ -218,7 +218,7 @@ export class PassivePeriod {
       const error = toSyncerError(thrown);
       if (isFatal(error.code)) throw error;
       // A new active instance serves its feed only once it has a learner.
-      if (!signal.aborted && error.code !== 'STANDBY_EARLY') this.#note(error);
+      if (!signal.aborted && error.code !== 'PASSIVE_WAITING') this.#note(error);
     } finally {
       clearInterval(timer);
     }

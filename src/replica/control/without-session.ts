@@ -36,10 +36,10 @@ export function answerWithoutSession(
   if (failure?.code === 'STANDBY_INDEPENDENT') return blockedBy(failure);
   // While no instance is active, the one that is asked to fail over takes over without the source.
   if (direction?.role === 'passive' && direction.ha) {
-    const { blocker, standby } = direction.ha.status;
+    const { blocker, passive: progress } = direction.ha.status;
     if (blocker?.side === 'destination') return blockedBy(blocker);
     const { passive } = direction.ha;
-    if (passive !== undefined) return answerAsPassive(passive, standby?.lacks_entries === true);
+    if (passive !== undefined) return answerAsPassive(passive, progress?.lacks_entries === true);
   }
   if (direction?.needsSource)
     return blockedBy({ code, message: 'this instance has never replicated to the standby' });

@@ -61,7 +61,7 @@ export function encodeUpdate({ entries, ...header }: Update): Buffer {
   return Buffer.concat([partFrame(json), entriesFrame(entries), endFrame()]);
 }
 
-/** Throws STANDBY_STREAM if the response is corrupt or truncated. */
+/** Throws PASSIVE_STREAM if the response is corrupt or truncated. */
 export async function decodeUpdate(chunks: AsyncIterable<Buffer>): Promise<Update> {
   const decoder = new FeedDecoder();
   const frames = [];

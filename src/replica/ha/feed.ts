@@ -117,12 +117,12 @@ export class Feed implements CommitGate {
     this.#changed.notify();
   }
 
-  /** Waits up to POLL_MS for something new. Throws STANDBY_EARLY if it cannot serve the request. */
+  /** Waits up to POLL_MS for something new. Throws PASSIVE_WAITING if it cannot serve the request. */
   async poll(request: Poll): Promise<Update> {
     const { log } = this.#options;
     // Any passive instance would count as caught up, and entries would then wait for a cold one.
     if (this.#commit === 0)
-      throw new SyncerError('STANDBY_EARLY', 'the active instance has no entries to send yet');
+      throw new SyncerError('PASSIVE_WAITING', 'the active instance has no entries to send yet');
     const follower = this.#follower(request.follower);
     clearTimeout(follower.timer);
     try {
@@ -186,7 +186,10 @@ export class Feed implements CommitGate {
     const known = this.#followers.get(id);
     if (known !== undefined) return known;
     if (this.#followers.size >= MAX_FOLLOWERS)
-      throw new SyncerError('STANDBY_EARLY', 'the active instance has too many passive instances');
+      throw new SyncerError(
+        'PASSIVE_WAITING',
+        'the active instance has too many passive instances',
+      );
     const follower = { index: 0, version: -1, isSynchronous: false, penaltyUntilMs: 0 };
     this.#followers.set(id, follower);
     return follower;
@@ -225,5 +228,5 @@ export function feedRoute(feedOf: (sourceId: bigint) => Feed | undefined): Route
 }
 
 function notActive(): SyncerError {
-  return new SyncerError('STANDBY_EARLY', 'this instance is not active');
+  return new SyncerError('PASSIVE_WAITING', 'this instance is not active');
 }

@@ -95,7 +95,7 @@ export class Protection {
     const { lastIndex = 0, durableIndex = 0, sizeBytes = 0, hardState } = storage?.log ?? {};
     const { source, standby } = this.#promotion;
     return {
-      phase: isOwner(this.#context.config, this.#owner) ? 'rehearsing' : 'standby',
+      phase: isOwner(this.#context.config, this.#owner) ? 'rehearsing' : 'passive',
       source: receiver?.status ?? { ...EMPTY_STATUS.source, cluster_id: formatId(source) },
       positions: {
         ...EMPTY_STATUS.positions,
@@ -211,9 +211,9 @@ export class Protection {
     const { config } = this.#context;
     const common = { replica: ownInstance(config).name, takeovers: 0, writer: this.#owner };
     if (isOwner(config, this.#owner))
-      return { role: 'writer', ...common, standbys: feed?.followerCount ?? 0 };
-    const standby = follower && { ...follower.status, lacks_entries: !this.hasBase };
-    return { role: 'standby', ...common, ...(standby && { standby }) };
+      return { role: 'writer', ...common, passive_instances: feed?.followerCount ?? 0 };
+    const passive = follower && { ...follower.status, lacks_entries: !this.hasBase };
+    return { role: 'passive', ...common, ...(passive && { passive }) };
   }
 
   async #copy(follower: FeedFollower, signal: AbortSignal): Promise<void> {
@@ -225,7 +225,7 @@ export class Protection {
         if (signal.aborted) return;
         const error = toSyncerError(thrown);
         if (isFatal(error.code)) throw error;
-        if (error.code !== 'STANDBY_EARLY' && error.message !== reported)
+        if (error.code !== 'PASSIVE_WAITING' && error.message !== reported)
           this.#context.errors.report(error);
         reported = error.message;
       }

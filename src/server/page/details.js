@@ -3,7 +3,7 @@ import { ago, bytes, count, entriesWord, exact, seconds } from './format.js';
 
 /*
  * The fold with log positions, counters and connections. Under --ha, `writer` is the active
- * instance, `standby` a passive one, and `replica` this instance's name.
+ * instance, and `replica` this instance's name.
  */
 
 /** @typedef {import('../status/status.ts').Status} Status */
@@ -227,7 +227,7 @@ function renderDestination(status) {
     ]);
     return;
   }
-  if (phase === 'standby') {
+  if (phase === 'passive') {
     setRows('destination', haRows(ha));
     return;
   }
@@ -259,12 +259,12 @@ function haRows(ha) {
     ['this instance', `${ha.replica}, ${ha.role === 'writer' ? 'active' : 'passive'}`],
     ['active instance', writer],
     .../** @type {[string, string][]} */ (
-      ha.standby === undefined
+      ha.passive === undefined
         ? []
         : [
             [
               'behind active',
-              `${count(ha.standby.lag_entries)} ${entriesWord(ha.standby.lag_entries)}`,
+              `${count(ha.passive.lag_entries)} ${entriesWord(ha.passive.lag_entries)}`,
             ],
           ]
     ),

@@ -101,17 +101,14 @@ function exportFigures(metrics: Metrics, current: Status): void {
   metrics.set('etcd_syncer_log_full', ifOpen(Number(current.log_full === true)));
 }
 
-/**
- * In the metric names, `standby` means a passive instance, not the standby cluster.
- * @param ha undefined without --ha
- */
+/** @param ha undefined without --ha */
 function exportHa(metrics: Metrics, ha: HaStatus | undefined): void {
   for (const role of ROLES)
     metrics.set('etcd_syncer_role', ha && Number(ha.role === role), { role });
   if (ha !== undefined) metrics.setTotal('etcd_syncer_takeovers_total', ha.takeovers);
-  metrics.set('etcd_syncer_standby_warm', ha && Number(ha.standby?.warm === true));
-  metrics.set('etcd_syncer_standby_lag_entries', ha && (ha.standby?.lag_entries ?? 0));
-  metrics.set('etcd_syncer_standbys', ha && (ha.standbys ?? 0));
+  metrics.set('etcd_syncer_passive_warm', ha && Number(ha.passive?.warm === true));
+  metrics.set('etcd_syncer_passive_lag_entries', ha && (ha.passive?.lag_entries ?? 0));
+  metrics.set('etcd_syncer_passive_instances', ha && (ha.passive_instances ?? 0));
 }
 
 function exportHistory(metrics: Metrics, history: Status['history']): void {

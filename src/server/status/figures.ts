@@ -53,7 +53,7 @@ export function isBacklogKnown({ replica, positions }: Status): boolean {
 /** False if a lag of zero would only mean that nothing is being measured. */
 export function isLagKnown(status: Status): boolean {
   const { lag, phase, source } = status;
-  const isApplying = phase !== 'promoted' && phase !== 'standby' && phase !== 'rehearsing';
+  const isApplying = phase !== 'promoted' && phase !== 'passive' && phase !== 'rehearsing';
   if (source.cluster_id === '0' || !isApplying) return false;
   return lag.seconds > 0 || !hasLostSource(status);
 }

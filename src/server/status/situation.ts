@@ -69,8 +69,8 @@ export function situationOf(status: Status): Situation {
     return failback.step === 'seeding' ? 'following' : 'promoted';
   if (old_source?.state === 'standby') return 'superseded';
   if (phase === 'promoted' || ha?.promoted === true || old_source !== undefined) return 'promoted';
-  if (phase === 'standby' && ha?.promoting) return 'changing';
-  if (phase === 'standby') return ha?.writer === undefined ? 'unconnected' : 'passive';
+  if (phase === 'passive' && ha?.promoting) return 'changing';
+  if (phase === 'passive') return ha?.writer === undefined ? 'unconnected' : 'passive';
   return source.cluster_id === '0' && replicated_at === undefined ? 'unconnected' : 'following';
 }
 

@@ -1,10 +1,15 @@
 import * as z from 'zod';
 import { errorText } from '../../base/errors/errors.ts';
+import { presentCode } from '../../base/http/previous-release.ts';
 import type { Logger } from '../../base/logger.ts';
 import { AtomicFile, jsonFormat } from './atomic-file.ts';
 import type { DataDir } from './data-dir.ts';
 
-const LAST_ERROR = z.object({ code: z.string(), message: z.string(), at: z.string() });
+const LAST_ERROR = z.object({
+  code: z.preprocess(presentCode, z.string()),
+  message: z.string(),
+  at: z.string(),
+});
 
 export type LastError = z.infer<typeof LAST_ERROR>;
 

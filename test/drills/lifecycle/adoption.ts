@@ -88,7 +88,7 @@ export async function finishAdoption(world: World): Promise<void> {
     for (const instance of world.instances) {
       const { phase, verdict } = await instance.syncer.status();
       ok(
-        ['replicating', 'standby'].includes(phase),
+        ['replicating', 'passive'].includes(phase),
         `${instance.name} is ${phase}, "${verdict?.text}" ${verdict?.detail}`,
       );
     }

@@ -93,7 +93,7 @@ async function checkRehearsalVerdict(world: World): Promise<void> {
   for (const endMs = Date.now() + STEP_WATCH_MS; Date.now() < endMs; await sleep(50))
     for (const { instance, status } of await world.observe())
       ok(
-        status.phase === 'standby' || !isGreen(status),
+        status.phase === 'passive' || !isGreen(status),
         `during a rehearsal, ${instance.name} is ${describe(status)}`,
       );
 }
@@ -209,7 +209,7 @@ export async function assertSettled(world: World): Promise<void> {
   for (const [i, { instance, status }] of views.entries()) {
     const isSettled = world.isPromoted
       ? isIdle(status)
-      : status.phase === (i === 0 ? 'replicating' : 'standby') && isGreen(status);
+      : status.phase === (i === 0 ? 'replicating' : 'passive') && isGreen(status);
     ok(isSettled, `${instance.name} is ${describe(status)}`);
   }
 }

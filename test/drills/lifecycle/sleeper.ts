@@ -65,7 +65,7 @@ async function fallAsleep(world: World, role: string | undefined): Promise<Insta
     const views = await world.observe();
     for (const { status } of views) {
       // A mirror's passive instance does not report the rehearsal.
-      const isWarmMirror = !world.isReplica && status.ha?.standby?.warm;
+      const isWarmMirror = !world.isReplica && status.ha?.passive?.warm;
       ok(isWarmMirror || status.verdict?.text.startsWith('A rehearsal'), describe(status));
     }
     const view = views.at(role === 'active' ? 0 : -1);

@@ -58,7 +58,7 @@ export async function loseSourceSite(
 async function warmPassive(syncers: readonly Syncer[]): Promise<Syncer | undefined> {
   let passive: Syncer | undefined;
   await until(async () => {
-    for (const syncer of syncers) if ((await syncer.status()).ha?.standby?.warm) passive = syncer;
+    for (const syncer of syncers) if ((await syncer.status()).ha?.passive?.warm) passive = syncer;
     return passive !== undefined;
   }, 'a passive instance that can take over');
   return passive;

@@ -26,7 +26,7 @@ test('two instances replicate three members that advertise both paths', async ()
     advertisedPaths: ['line', 'public'],
   });
   await pair.replicate();
-  await pair.syncers[1]?.until(({ ha }) => ha?.standby?.warm === true);
+  await pair.syncers[1]?.until(({ ha }) => ha?.passive?.warm === true);
   const members = await pair.source.etcdctl(['member', 'list']);
   expect(members).toContain('http://10.0.0.3:2380,http://10.200.0.3:2380');
   expect(members).toContain('http://10.1.0.2:2390,http://10.201.0.2:2390');

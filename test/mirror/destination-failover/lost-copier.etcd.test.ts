@@ -46,7 +46,7 @@ nightlyTest('variant').each([
   first.start();
   await untilGood(first);
   if (isHa) second.start();
-  if (isHa) await second.until(({ ha }) => ha?.standby?.warm === true);
+  if (isHa) await second.until(({ ha }) => ha?.passive?.warm === true);
   await register(sites.a, '/dubbo/native');
   await sites.service.until(({ copiers }) => copiers?.length === 1);
 
@@ -79,7 +79,7 @@ test(
     second.start();
     const untilPassed = async (): Promise<void> => {
       const { received } = (await first.status()).positions;
-      await second.until(({ ha }) => (ha?.standby?.confirmed ?? 0) >= received);
+      await second.until(({ ha }) => (ha?.passive?.confirmed ?? 0) >= received);
     };
     await untilPassed();
     await registry.shell.run('delete admin /dubbo/moved');

@@ -82,7 +82,7 @@ describe('an active instance', () => {
       passive.start();
       await passive.until(isWarm);
       await using load = new Load({ endpoints, seed: 1, pauseMs: PAUSE_MS });
-      await passive.until(({ ha }) => (ha?.standby?.durable ?? 0) > 100);
+      await passive.until(({ ha }) => (ha?.passive?.durable ?? 0) > 100);
       writer.signal('SIGSTOP');
       await passive.until(isActive, 60_000);
       writer.signal('SIGCONT');

@@ -31,9 +31,9 @@ test('a passive instance notices a rejected login and a dead destination, withou
     });
 
   const addsEntries = async (): Promise<boolean> => {
-    const before = (await passive.status()).ha?.standby?.durable;
+    const before = (await passive.status()).ha?.passive?.durable;
     await sleep(3_000);
-    return (await passive.status()).ha?.standby?.durable !== before;
+    return (await passive.status()).ha?.passive?.durable !== before;
   };
   await expect.poll(addsEntries, { timeout: 30_000 }).toBe(false);
 

@@ -78,7 +78,7 @@ test('a truncated update is rejected', async () => {
   const bytes = encodeUpdate(await (await openFeed()).poll(10));
   expect((await decodeUpdate(Readable.from([bytes]))).entries).toHaveLength(1);
   const truncated = decodeUpdate(Readable.from([bytes.subarray(0, -1)]));
-  await expect(truncated).rejects.toMatchObject({ code: 'STANDBY_STREAM' });
+  await expect(truncated).rejects.toMatchObject({ code: 'PASSIVE_STREAM' });
 });
 
 test('only the shared files are stored', async () => {
@@ -109,7 +109,7 @@ test("only the leader's record is deleted if the active instance lacks it", asyn
 
 test('a passive instance is not served before the first entry is offered', async () => {
   const { feed, poll } = await openFeed(0);
-  await expect(poll(0)).rejects.toMatchObject({ code: 'STANDBY_EARLY' });
+  await expect(poll(0)).rejects.toMatchObject({ code: 'PASSIVE_WAITING' });
   feed.offer(13);
   expect([feed.followerCount, feed.acknowledged]).toEqual([0, 13]);
 });

@@ -37,9 +37,9 @@ nightlyTest('variant')(
     await pair.untilEqual();
     const seeded = ha.snapshotsSent;
 
-    expect(await passive.status()).toMatchObject({ phase: 'standby', ha: { role: 'standby' } });
+    expect(await passive.status()).toMatchObject({ phase: 'passive', ha: { role: 'passive' } });
     expect(await passive.code('/readyz')).toBe(200);
-    expect(await passive.get('/metrics')).toContain('etcd_syncer_standby_warm 1');
+    expect(await passive.get('/metrics')).toContain('etcd_syncer_passive_warm 1');
 
     for (const value of ['1', '2']) {
       // This request goes through the log as an injected entry, which only the record describes.
@@ -56,7 +56,7 @@ nightlyTest('variant')(
     active.signal('SIGSTOP');
     await passive.until(({ phase }) => phase === 'replicating');
     active.signal('SIGCONT');
-    await active.until(status => status.ha?.role === 'standby');
+    await active.until(status => status.ha?.role === 'passive');
     ({ active, passive } = await ha.settle());
     await untilWritable(ha, '3');
     await pair.untilEqual();

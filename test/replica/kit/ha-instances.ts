@@ -45,8 +45,8 @@ export class HaInstances {
       const isFirst = one.ha?.role === 'writer';
       const [active, passive] = isFirst ? [one, other] : [other, one];
       roles = isFirst ? { active: first, passive: second } : { active: second, passive: first };
-      const isSettled = active.phase === 'replicating' && active.ha?.standbys === 1;
-      if (isSettled && passive.ha?.standby?.warm === true) return true;
+      const isSettled = active.phase === 'replicating' && active.ha?.passive_instances === 1;
+      if (isSettled && passive.ha?.passive?.warm === true) return true;
       throw new Error(`the instances have not settled:\n${this.logs}`);
     }, 'an active and a warm passive instance');
     return roles;

@@ -150,7 +150,7 @@ nightlyTest('variant')(
     expect((await ha.run(first, ['promote', '--accept-loss'])).output).toContain('is full');
 
     makeRoom();
-    await first.until(({ ha }) => ha?.standby?.warm === true);
+    await first.until(({ ha }) => ha?.passive?.warm === true);
     await second.kill();
     await write(ha.pair, 2);
     await ha.pair.untilEqual();

@@ -94,7 +94,10 @@ test(
     await a.etcdctl(['put', 'first', 'x']);
     for (const instance of [first, second]) instance.start();
     for (const instance of [first, second])
-      await instance.until(({ ha }) => ha?.standbys === 1 || ha?.standby?.warm === true, 120_000);
+      await instance.until(
+        ({ ha }) => ha?.passive_instances === 1 || ha?.passive?.warm === true,
+        120_000,
+      );
 
     const isFirstActive = (await first.status()).ha?.role === 'writer';
     const [adopter, enrolled] = isFirstActive ? [first, second] : [second, first];
@@ -109,7 +112,7 @@ test(
     await (isEnrolledActive ? adopter : enrolled).kill();
     const third = await pair.createInstance('https');
     third.start();
-    await third.until(({ ha }) => ha?.standby?.warm === true, 120_000);
+    await third.until(({ ha }) => ha?.passive?.warm === true, 120_000);
     await (isEnrolledActive ? enrolled : adopter).kill();
     await pair.expectReplication(b);
 

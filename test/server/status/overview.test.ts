@@ -62,7 +62,7 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
 
   test('a passive instance does not take its own lack of a connection for an outage', () => {
     const overview = overviewIn('rehearsing', ({ source }) => ({
-      phase: 'standby',
+      phase: 'passive',
       source: { ...source, connected: false },
     }));
     expect(overview?.primary.state).toBe('good');
@@ -143,12 +143,12 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
 
   test('a passive instance names the primary, and refers to the active one for the rest', () => {
     const writer = { name: 'one', url: 'http://one:9380' };
-    const ha = { role: 'standby', replica: 'two', takeovers: 0 } as const;
+    const ha = { role: 'passive', replica: 'two', takeovers: 0 } as const;
     const via = { url: writer.url, text: 'Yes, with risks', state: 'warning' } as const;
     const referral = { state: 'unknown', detail: expect.stringContaining(writer.url) };
     expect(
       overviewIn('healthy', () => ({
-        phase: 'standby',
+        phase: 'passive',
         ha: { ...ha, writer },
         failover: { answer: 'yes', via },
       })),
@@ -157,17 +157,17 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
       standby_data: referral,
       failover: { ...referral, answer: 'yes', text: via.text, state: via.state },
     });
-    expect(overviewIn('healthy', () => ({ phase: 'standby', ha }))).toMatchObject({
+    expect(overviewIn('healthy', () => ({ phase: 'passive', ha }))).toMatchObject({
       primary: { text: 'Unknown' },
       failover: { detail: expect.stringContaining('`etcd-syncer promote --accept-loss`') },
     });
     const promoting = { ...ha, writer, promoting: true } as const;
-    expect(overviewIn('healthy', () => ({ phase: 'standby', ha: promoting }))).toMatchObject({
+    expect(overviewIn('healthy', () => ({ phase: 'passive', ha: promoting }))).toMatchObject({
       primary: { text: 'Changing' },
       standby_data: referral,
     });
     const promoted = { ...ha, promoted: true } as const;
-    expect(overviewIn('healthy', () => ({ phase: 'standby', ha: promoted }))?.primary.text).toBe(
+    expect(overviewIn('healthy', () => ({ phase: 'passive', ha: promoted }))?.primary.text).toBe(
       WEST,
     );
   });
@@ -330,8 +330,8 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
     [undefined, undefined],
   ])('with the active instance %j, the wait for an adoption is resolved: %s', (writer, is) => {
     const status = statusIn('healthy', () => ({
-      phase: 'standby',
-      ha: { role: 'standby', writer } as never,
+      phase: 'passive',
+      ha: { role: 'passive', writer } as never,
       last_errors: [{ at: '2100-01-01T00:00:00Z', code: 'ADOPTION_WAITING', message: 'waiting' }],
     }));
     expect(status.last_errors[0]?.resolved).toBe(is);

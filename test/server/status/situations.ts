@@ -72,7 +72,7 @@ function switchingOver(step: 'fencing' | 'promoting', step_seconds: number): Cha
 }
 
 const ACTIVE = { name: 'one', url: 'https://10.1.0.4:9380' };
-const PASSIVE = { role: 'standby', replica: 'two', takeovers: 0 } as const;
+const PASSIVE = { role: 'passive', replica: 'two', takeovers: 0 } as const;
 const WARM = { warm: true, durable: 2018, confirmed: 2018, lag_entries: 0 };
 const LONG_ERROR =
   'https://etcd-0.etcd.production.svc.cluster.local:2380: connect ECONNREFUSED; '.repeat(12);
@@ -231,23 +231,23 @@ const VARIATIONS: Readonly<Record<string, readonly [ModeName, RecordedState, Cha
   'ha-active': [
     'replica',
     'healthy',
-    () => ({ ha: { role: 'writer', replica: 'one', takeovers: 0, standbys: 1 } }),
+    () => ({ ha: { role: 'writer', replica: 'one', takeovers: 0, passive_instances: 1 } }),
   ],
   'ha-passive': [
     'replica',
     'healthy',
-    () => ({ phase: 'standby', ha: { ...PASSIVE, writer: ACTIVE, standby: WARM } }),
+    () => ({ phase: 'passive', ha: { ...PASSIVE, writer: ACTIVE, passive: WARM } }),
   ],
   'ha-passive-source-down': [
     'replica',
     'source-down',
-    () => ({ phase: 'standby', ha: { ...PASSIVE, writer: ACTIVE, standby: WARM } }),
+    () => ({ phase: 'passive', ha: { ...PASSIVE, writer: ACTIVE, passive: WARM } }),
   ],
   'ha-none-active': [
     'mirror',
     'restarted',
     () => ({
-      phase: 'standby',
+      phase: 'passive',
       ha: {
         ...PASSIVE,
         blocker: { side: 'source', code: 'SOURCE_UNREACHABLE', message: LONG_ERROR },

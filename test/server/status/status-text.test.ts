@@ -22,7 +22,7 @@ const BUSY: Status = {
     bytes_per_second: 52_428_800,
     received_bytes_per_second: 0,
   },
-  ha: { role: 'standby', replica: 'two', writer: { name: 'one', url: 'http://one' }, takeovers: 0 },
+  ha: { role: 'passive', replica: 'two', writer: { name: 'one', url: 'http://one' }, takeovers: 0 },
   check: { at: '2026-01-01T00:00:00.000Z', keys: 1_000_000, differences: 0, seconds: 60 },
   last_errors: [{ at: '2026-01-01T00:00:01.000Z', code: 'DEST_UNREACHABLE', message: 'away' }],
 };

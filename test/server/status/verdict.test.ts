@@ -86,7 +86,7 @@ describe('the verdict', () => {
     );
   });
 
-  test.each(['promoted', 'standby'] as const)(
+  test.each(['promoted', 'passive'] as const)(
     'is bad in the phase %s if the new primary has lost its quorum',
     phase => {
       const members = [true, false, false].map((responds, i) => ({
@@ -176,7 +176,7 @@ describe('the verdict', () => {
       { auth_held: [{ code: 'AUTH_HELD', what: '', subject: '', since: '' }] },
       'warning',
     ],
-    ['no active instance', { phase: 'standby' }, 'bad'],
+    ['no active instance', { phase: 'passive' }, 'bad'],
   ])('is not good with %s', (_, change, state) => {
     expect(verdictOf({ ...healthy, ...change }).state).toBe(state);
   });
@@ -297,13 +297,13 @@ describe('the verdict', () => {
 
   test('is good for a passive instance only when it follows the active one', () => {
     const writer = { name: 'one', url: 'http://one' };
-    const ha = { role: 'standby', replica: 'two', writer, takeovers: 0 } as const;
-    const standby = { warm: true, durable: 9, confirmed: 9, lag_entries: 0 };
-    const stateOf = (now: Partial<typeof standby> | undefined): string =>
+    const ha = { role: 'passive', replica: 'two', writer, takeovers: 0 } as const;
+    const passive = { warm: true, durable: 9, confirmed: 9, lag_entries: 0 };
+    const stateOf = (now: Partial<typeof passive> | undefined): string =>
       verdictOf({
         ...healthy,
-        phase: 'standby',
-        ha: now === undefined ? ha : { ...ha, standby: { ...standby, ...now } },
+        phase: 'passive',
+        ha: now === undefined ? ha : { ...ha, passive: { ...passive, ...now } },
       }).state;
     expect([stateOf({}), stateOf({ warm: false }), stateOf(undefined)]).toEqual([
       'good',

@@ -205,7 +205,7 @@ feature(
       await writing(stage);
       const index = leaderOf(stage, 'primary').applied;
       await untilStatus(({ positions }) => (positions.durable ?? 0) >= index, active)(stage);
-      await untilStatus(({ ha }) => (ha?.standby?.durable ?? 0) >= index, passive)(stage);
+      await untilStatus(({ ha }) => (ha?.passive?.durable ?? 0) >= index, passive)(stage);
       assert.deepEqual(learnersAt(stage, 'primary'), learners);
     }),
     startAll,

@@ -94,7 +94,7 @@ feature(
       const third = addMachine(stage);
       services.push(third);
       third.start();
-      await untilStatus(each => !!each.ha?.standby?.warm && isSettled(true)(each), third)(stage);
+      await untilStatus(each => !!each.ha?.passive?.warm && isSettled(true)(each), third)(stage);
       await must('promote', third)(stage);
       await stopClients(stage);
       await failBack(serviceOf(stage));

@@ -282,7 +282,7 @@ const bothReceive = (active: Service, passive: Service, keys: Values): Action =>
       index => [
         untilStatus(({ positions }) => positions.committed >= index, active),
         untilStatus(
-          ({ ha, rehearsal }) => (ha?.standby?.durable ?? 0) >= index && !!rehearsal,
+          ({ ha, rehearsal }) => (ha?.passive?.durable ?? 0) >= index && !!rehearsal,
           passive,
         ),
       ],

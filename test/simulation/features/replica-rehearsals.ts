@@ -334,7 +334,7 @@ replicaFeature(
 const untilCopied = (service: Service, stage: Stage): Promise<Status> =>
   untilStatus(
     ({ phase, rehearsal }) =>
-      phase === 'standby' && !!rehearsal && !rehearsal.ended_at && !rehearsal.lacks_base,
+      phase === 'passive' && !!rehearsal && !rehearsal.ended_at && !rehearsal.lacks_base,
     service,
   )(stage);
 
@@ -397,7 +397,7 @@ feature(
       first.crash();
       second.start();
       // The undo has given all virtual members to the first instance.
-      await untilError('STANDBY_NOT_ENROLLED', second)(stage);
+      await untilError('PASSIVE_NOT_ENROLLED', second)(stage);
     },
     startAll,
   ],

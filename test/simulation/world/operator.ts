@@ -603,5 +603,5 @@ function savedFolderOf({ args }: Step): string | undefined {
 }
 
 function isGood({ status }: Advice): boolean {
-  return status?.verdict?.state === 'good' && ['replicating', 'standby'].includes(status.phase);
+  return status?.verdict?.state === 'good' && ['replicating', 'passive'].includes(status.phase);
 }

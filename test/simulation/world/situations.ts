@@ -120,7 +120,7 @@ const undoSaved: Action = async ({ operator }) => {
 const takeover: Action = async ({ world }) => {
   for (const service of world.services) {
     const { status } = adviceIn(await service.run(['status', '--json']));
-    if (status?.phase !== 'standby') return await service.outage(TAKEOVER_MS);
+    if (status?.phase !== 'passive') return await service.outage(TAKEOVER_MS);
   }
   throw new Error('no instance is active');
 };

@@ -30,7 +30,7 @@ groups:
         expr: |
           etcd_syncer_source_connected{job="etcd-syncer"} == 0
           unless on (job, instance) etcd_syncer_log_full{job="etcd-syncer"} == 1
-          unless on (job, instance) etcd_syncer_role{job="etcd-syncer",role=~"standby|candidate"} == 1
+          unless on (job, instance) etcd_syncer_role{job="etcd-syncer",role=~"passive|candidate"} == 1
           unless on (job, instance) etcd_syncer_phase{job="etcd-syncer",phase="promoted"} == 1
         for: 2m
         labels: { severity: critical }
@@ -80,7 +80,7 @@ groups:
         expr: |
           etcd_syncer_phase{job="etcd-syncer",phase="replicating"} == 0
           unless on (job, instance) etcd_syncer_phase{job="etcd-syncer",phase=~"promoted|rehearsing"} == 1
-          unless on (job, instance) etcd_syncer_role{job="etcd-syncer",role="standby"} == 1
+          unless on (job, instance) etcd_syncer_role{job="etcd-syncer",role="passive"} == 1
         for: 1h
         labels: { severity: warning }
         annotations:
@@ -130,30 +130,30 @@ groups:
           summary: No etcd-syncer instance is active
           runbook: docs/runbooks.md#etcdsyncernowriter
 
-      - alert: EtcdSyncerNoStandby
+      - alert: EtcdSyncerNoPassiveInstance
         # The role is exported only with --ha. With a watch or ZooKeeper source, the active instance does not count
         # the passive ones, so their own metric is checked too.
         expr: |
-          etcd_syncer_standbys{job="etcd-syncer"} == 0
+          etcd_syncer_passive_instances{job="etcd-syncer"} == 0
           and on (job, instance) etcd_syncer_role{job="etcd-syncer",role="writer"} == 1
-          unless on (job) etcd_syncer_standby_warm{job="etcd-syncer"} == 1
+          unless on (job) etcd_syncer_passive_warm{job="etcd-syncer"} == 1
           unless on (job, instance) etcd_syncer_phase{job="etcd-syncer",phase=~"bootstrapping|promoted"} == 1
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: No passive instance is ready to take over
-          runbook: docs/runbooks.md#etcdsyncernostandby
+          runbook: docs/runbooks.md#etcdsyncernopassiveinstance
 
-      - alert: EtcdSyncerStandbyCold
+      - alert: EtcdSyncerPassiveCold
         expr: |
-          etcd_syncer_standby_warm{job="etcd-syncer"} == 0
-          and on (job, instance) etcd_syncer_role{job="etcd-syncer",role="standby"} == 1
+          etcd_syncer_passive_warm{job="etcd-syncer"} == 0
+          and on (job, instance) etcd_syncer_role{job="etcd-syncer",role="passive"} == 1
           unless on (job) etcd_syncer_phase{job="etcd-syncer",phase="promoted"} == 1
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: A passive instance is out of sync, so a takeover would be slow
-          runbook: docs/runbooks.md#etcdsyncerstandbycold
+          runbook: docs/runbooks.md#etcdsyncerpassivecold
 
       - alert: EtcdSyncerTakeovers
         expr: sum by (namespace, job) (increase(etcd_syncer_takeovers_total{job="etcd-syncer"}[15m])) > 3
@@ -354,7 +354,7 @@ groups:
         # An instance that has become passive still exports the result of its last check.
         expr: |
           sum by (namespace, job, instance) (etcd_syncer_check_differences{job="etcd-syncer"}) > 0
-          unless on (job, instance) etcd_syncer_role{job="etcd-syncer",role="standby"} == 1
+          unless on (job, instance) etcd_syncer_role{job="etcd-syncer",role="passive"} == 1
         labels: { severity: critical }
         annotations:
           summary: The last check found {{ $value }} differences between source and destination
@@ -367,7 +367,7 @@ groups:
           max without (state) (etcd_syncer_condition{job="etcd-syncer",state!="met"})
           unless on (job, instance, condition) (
             etcd_syncer_condition{job="etcd-syncer",condition=~"source|destination|lag|forwarding|takeover"}
-            and on (job, instance) ALERTS{job="etcd-syncer",alertstate="firing",alertname=~"EtcdSyncer(NoSourceStream|SourceSilent|Lagging|Stalled|DestinationRetries|MemberAbsent|StandbyUnfit|StandbyCold)"}
+            and on (job, instance) ALERTS{job="etcd-syncer",alertstate="firing",alertname=~"EtcdSyncer(NoSourceStream|SourceSilent|Lagging|Stalled|DestinationRetries|MemberAbsent|StandbyUnfit|PassiveCold)"}
             or etcd_syncer_condition{job="etcd-syncer",condition="auth"}
             and on (job, instance) etcd_syncer_auth_held{job="etcd-syncer"} > 0
             or etcd_syncer_condition{job="etcd-syncer",condition="history"}

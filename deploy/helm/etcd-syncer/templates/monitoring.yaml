@@ -51,7 +51,7 @@ spec:
       rules:
         {{- range .rules }}
         {{- /* With a single pod, this alert would always fire. */}}
-        {{- if or (ne .alert "EtcdSyncerNoStandby") (gt (int $.Values.replicas) 1) }}
+        {{- if or (ne .alert "EtcdSyncerNoPassiveInstance") (gt (int $.Values.replicas) 1) }}
         {{- if $.Values.monitoring.docsUrl }}
         {{- $url := .annotations.runbook | replace "docs/" (printf "%s/" (trimSuffix "/" $.Values.monitoring.docsUrl)) }}
         {{- $_ := set .annotations "runbook_url" $url }}

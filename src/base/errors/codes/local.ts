@@ -12,11 +12,6 @@ const REBUILD_REPLICA =
 /**
  * Errors of this process, its host, data directory and ports, and of other instances under --ha.
  *
- * Published codes never change, so some names mislead. The four STANDBY_* codes here concern a
- * passive instance, one that waits to replace the active one: it is too far behind (BEHIND), cannot
- * load data (COLD), cannot be served now for any of several reasons (EARLY), or received invalid
- * data (STREAM).
- *
  * STATE_* codes concern the data directory's copy of the source's data.
  */
 export const LOCAL_ERRORS = {
@@ -136,15 +131,15 @@ export const LOCAL_ERRORS = {
       "`promote`, `bootstrap --snapshot` and a replica's `run` exit with code 3, and leave the directory unchanged",
     appliesTo: APPLIES.always,
   },
-  STANDBY_BEHIND: {
+  PASSIVE_BEHIND: {
     what: 'A passive instance (a spare etcd-syncer process under --ha) needs entries that the active instance no longer has.',
     why: 'The passive instance is new or was down for a long time, or the active instance has since received a snapshot from the primary. The standby cluster is not affected.',
     action:
-      "No action is needed: the passive instance copies the active one's data by itself. If STANDBY_COLD or STANDBY_EARLY follows, check that both instances have free space in --data-dir (`df -h`).",
+      "No action is needed: the passive instance copies the active one's data by itself. If PASSIVE_COLD or PASSIVE_WAITING follows, check that both instances have free space in --data-dir (`df -h`).",
     effect: 'retried',
     appliesTo: ['raft'],
   },
-  STANDBY_COLD: {
+  PASSIVE_COLD: {
     what: 'A passive instance (a spare etcd-syncer process under --ha) cannot load data from the active instance.',
     why: "The passive instance lacks the disk space for a copy of the data, cannot read the copy's format during an upgrade, or the active instance has failed. The message says which. The passive instance can still take over, but more slowly, because it may first fetch a snapshot from the primary.",
     action:
@@ -160,7 +155,7 @@ export const LOCAL_ERRORS = {
     effect: 'retried',
     appliesTo: APPLIES.learner,
   },
-  STANDBY_EARLY: {
+  PASSIVE_WAITING: {
     what: 'A passive instance (a spare etcd-syncer process under --ha) cannot get data from the active instance at the moment.',
     why: 'The active instance is busy after a takeover, is writing a snapshot to the standby, lacks the disk space to copy its data, or is shutting down. If the message says "not active", the request reached another passive instance.',
     action:
@@ -168,7 +163,7 @@ export const LOCAL_ERRORS = {
     effect: 'retried',
     appliesTo: APPLIES.always,
   },
-  STANDBY_STREAM: {
+  PASSIVE_STREAM: {
     what: 'A passive instance (a spare etcd-syncer process under --ha) received invalid data from the active instance.',
     why: 'The instances run different versions, or a proxy between them alters the stream.',
     action:

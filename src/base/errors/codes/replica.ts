@@ -8,10 +8,7 @@ const UNSTARTED_FAILBACK =
 const REPLACE_MIRROR_MEMBER =
   'Replace the member that the message names, with `etcdctl member remove` and `member add`. Then run `etcd-syncer check`.';
 
-/**
- * Errors of the standby cluster in replica mode, where etcd-syncer is its raft leader. Published
- * codes never change, so rely on `what` where a name is obscure.
- */
+/** Errors of the standby cluster in replica mode, where etcd-syncer is its raft leader. */
 export const REPLICA_ERRORS = {
   ADOPTION_REFUSED: {
     what: 'etcd-syncer refused to make the destination a standby, and changed neither cluster.',
@@ -37,7 +34,7 @@ export const REPLICA_ERRORS = {
     effect: 'stops',
     appliesTo: ['replica'],
   },
-  STANDBY_NOT_ENROLLED: {
+  PASSIVE_NOT_ENROLLED: {
     what: 'This instance has no virtual member in the standby yet, and so cannot take over.',
     why: "A new instance under --ha gets one from the active instance, once the standby is seeded and its members can reach the new instance's ports.",
     action:

@@ -195,7 +195,7 @@ function noteOnSource(status: Status, situation: Situation): string | undefined 
   if (old_source !== undefined) return OLD_SOURCE_STATES[old_source.state];
   if (status.source_serving) return 'responds only at its client ports';
   const isFollowed =
-    situation === 'following' || (situation === 'rehearsing' && status.phase !== 'standby');
+    situation === 'following' || (situation === 'rehearsing' && status.phase !== 'passive');
   return isFollowed && hasLostSource(status) ? NOT_RESPONDING : undefined;
 }
 

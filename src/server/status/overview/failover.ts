@@ -45,7 +45,7 @@ export function describeFailover(status: Status, situation: Situation): Failover
 function lacksSource(status: Status): boolean {
   const { phase, ha, source } = status;
   if (status.source_serving) return false;
-  if (phase === 'standby') return ha?.writer === undefined;
+  if (phase === 'passive') return ha?.writer === undefined;
   return hasLostSource(status) || source.cluster_id === '0';
 }
 

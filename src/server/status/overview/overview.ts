@@ -56,7 +56,7 @@ export function overviewOf(
 
 function describeActivity(status: Status): string {
   const { phase, destination, log_full } = status;
-  if (phase === 'standby') return 'passive';
+  if (phase === 'passive') return 'passive';
   if (phase === 'seating') return 'connecting';
   if (phase !== 'replicating' && phase !== 'catching-up') return phase;
   // A full queue disconnects from ZooKeeper, through no fault of the source.
@@ -111,7 +111,7 @@ function describeSource(
 ): Pick<Overview['primary'], 'state' | 'detail'> {
   const { phase, source_serving } = status;
   const isLost =
-    phase === 'standby' || phase === 'stopped'
+    phase === 'passive' || phase === 'stopped'
       ? // Without a connection of its own, only the polls of the members notice an outage.
         lacksQuorum(source) || (phase === 'stopped' && hasLostSource(status) && !source_serving)
       : hasLostSource(status) && source_serving === undefined;

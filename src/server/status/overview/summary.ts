@@ -92,7 +92,7 @@ function nextStep(
       ? action
       : [START_NEW_PRIMARY, action].filter(Boolean).join(' ');
   // A connection is also missing for a moment after every start.
-  const isConnecting = state === 'warning' && code === undefined && status.phase !== 'standby';
+  const isConnecting = state === 'warning' && code === undefined && status.phase !== 'passive';
   if (down === undefined || isConnecting) return action ?? (state === 'good' ? undefined : WAIT);
   const isPlainOutage =
     next_step?.action === 'supply' &&

@@ -43,7 +43,7 @@ export class ClientPortWatch {
 /** Returns the source's ID if the learner should be receiving from it, but is not. */
 function findLostCluster(status: Status): string | undefined {
   const { phase, source, last_errors, member_lists } = status;
-  if (!hasLearner(status) || phase === 'standby' || phase === 'stopped') return undefined;
+  if (!hasLearner(status) || phase === 'passive' || phase === 'stopped') return undefined;
   if (!['following', 'rehearsing', 'unconnected'].includes(situationOf(status))) return undefined;
   if (hasLostSource(status)) return source.cluster_id;
   const cannotConnect = phase === 'seating' && last_errors.at(-1)?.code === 'SOURCE_UNREACHABLE';

@@ -41,7 +41,7 @@ import { formatRows, type Row, type Terminal } from './text-layout.ts';
 /*
  * Formats /status as text, for the `status` command and for logs. status.ts explains the fields.
  * Under --ha, `writer` is the active
- * instance and `standby` a passive one.
+ * instance.
  */
 
 /**
@@ -301,15 +301,16 @@ function describePromotion(promotion: PromotionStatus): string {
   return parts.join(', ');
 }
 
-function describeInstance({ role, replica, writer, standby, standbys }: HaStatus): string {
+function describeInstance({ role, replica, writer, passive, passive_instances }: HaStatus): string {
   if (role === 'writer') {
-    const followed = standbys === undefined ? '' : `; passive instances following: ${standbys}`;
+    const followed =
+      passive_instances === undefined ? '' : `; passive instances following: ${passive_instances}`;
     return `${replica}, active${followed}`;
   }
   const active =
     writer === undefined ? 'no instance is active' : `${writer.name} is active (${writer.url})`;
-  if (standby === undefined) return `${replica}, passive: ${active}`;
-  const { warm, durable, lag_entries } = standby;
+  if (passive === undefined) return `${replica}, passive: ${active}`;
+  const { warm, durable, lag_entries } = passive;
   const position = warm ? `${formatEntries(lag_entries)} behind it` : 'not following it';
   return `${replica}, passive: ${active}, ${position}, log up to ${durable}`;
 }

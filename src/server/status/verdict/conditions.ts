@@ -116,7 +116,7 @@ export function findingsOf(
   const { phase, ha, old_source } = status;
   const isPromoted = phase === 'promoted' || ha?.promoted === true || old_source !== undefined;
   const byPhase: Partial<Record<Status['phase'], Checks>> = {
-    standby: PASSIVE,
+    passive: PASSIVE,
     rehearsing: REHEARSING,
   };
   const checks = isPromoted ? PROMOTED : (byPhase[phase] ?? REPLICATING);
@@ -451,7 +451,7 @@ function checkAuth(status: Status): ReturnType<Check> {
 function checkTakeover({ ha }: Status): ReturnType<Check> {
   if (ha?.writer === undefined) return [unmet('no instance is active')];
   if (ha.blocker !== undefined) return [{ ...unmet(ha.blocker.message), code: ha.blocker.code }];
-  const isWarm = ha.standby?.warm === true && ha.standby.lacks_entries !== true;
+  const isWarm = ha.passive?.warm === true && ha.passive.lacks_entries !== true;
   const text = `the data of ${ha.writer.name}`;
   return [isWarm ? met(`it has ${text}`) : unmet(`it does not have ${text}`)];
 }

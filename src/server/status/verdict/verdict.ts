@@ -42,7 +42,7 @@ import { assessSwitchover } from './switchover-verdict.ts';
 
 /*
  * Derives the verdict, the one-line assessment in `status` and on the status page. Some
- * released names mislead: the phase `standby` and `ha.standby` mean a passive instance under --ha,
+ * released names mislead: the phase `standby` and `ha.passive` mean a passive instance under --ha,
  * `ha.writer` is the active instance, and the phase `seating` means connecting to the source.
  */
 
@@ -194,9 +194,9 @@ function assess(status: Status, isConnecting: boolean, nowMs: number): Assessmen
   const notStandby =
     assessUndo(status, nowMs) ?? assessAdoption(status, nowMs) ?? assessIndependent(status, nowMs);
   if (notStandby !== undefined) return notStandby;
-  if (phase === 'standby' && isRehearsalOpen(status) && status.ha?.standby?.warm)
+  if (phase === 'passive' && isRehearsalOpen(status) && status.ha?.passive?.warm)
     return assessRehearsal(status, undefined, nowMs);
-  if (phase === 'standby') return assessAfterPromotion(status, nowMs) ?? assessPassive(status);
+  if (phase === 'passive') return assessAfterPromotion(status, nowMs) ?? assessPassive(status);
   // A mirror's failback ends with ordinary replication, which reports its own progress and faults.
   const failback =
     status.failback?.step === 'saving' ? status.failback : status.switchover?.failback;
@@ -524,7 +524,7 @@ function assessPassive(status: Status): Assessment {
     };
   }
   const detail = `${writer.name} is active: ${writer.url}.`;
-  const lacksEntries = ha?.standby?.warm === true && ha.standby.lacks_entries === true;
+  const lacksEntries = ha?.passive?.warm === true && ha.passive.lacks_entries === true;
   // The standby's outage is what makes it lack them, and the active instance reports that.
   if (blocker !== undefined && !(lacksEntries && blocker.code === 'STANDBY_UNREACHABLE')) {
     return {
@@ -545,7 +545,7 @@ function assessPassive(status: Status): Assessment {
       action: 'Keep the active instance running until a majority of the standby has caught up.',
     };
   }
-  return ha?.standby?.warm === true
+  return ha?.passive?.warm === true
     ? {
         kind: 'stands by',
         state: 'good',

@@ -49,7 +49,7 @@ test('refuses to make a state copy that would use the disk space the log needs',
   response.resume();
   storage.state.copyBytes = async () => statfsSync(dataDir).bavail * statfsSync(dataDir).bsize;
   await expect(send()).rejects.toMatchObject({
-    code: 'STANDBY_EARLY',
+    code: 'PASSIVE_WAITING',
     message: expect.stringContaining('lacks the disk space to copy its state'),
   });
   expect(feed.unneededUpTo).toBe(Number.POSITIVE_INFINITY);

@@ -267,7 +267,7 @@ async function fileHandlePrototype(): Promise<FileHandle> {
 /** Serves as an active instance that forces the passive instance to copy its state. */
 async function serveCopy(handle: Route['handle']): Promise<string> {
   const behind = (): never => {
-    throw new SyncerError('STANDBY_BEHIND', 'its entries are gone');
+    throw new SyncerError('PASSIVE_BEHIND', 'its entries are gone');
   };
   return await serve([
     { method: 'GET', path: LOG_PATH, access: 'operator', handle: behind },
@@ -301,7 +301,7 @@ test('stays cold, but able to take over, when there is no disk space for a state
   const { standby, errors } = follow(url, dataDir, storage);
   await until(() => errors.recent.length > 0, 'the error to be reported');
   expect(errors.recent).toMatchObject([
-    { code: 'STANDBY_COLD', message: expect.stringContaining('ENOSPC') },
+    { code: 'PASSIVE_COLD', message: expect.stringContaining('ENOSPC') },
   ]);
   expect(standby.failure).toBeUndefined();
 });
@@ -315,7 +315,7 @@ test('stays cold when this release cannot read the state copy', async () => {
   const { standby, errors } = follow(url, dataDir, await storageOf(dataDir, []));
   await until(() => errors.recent.length > 0, 'the error to be reported');
   expect(errors.recent).toMatchObject([
-    { code: 'STANDBY_COLD', message: expect.stringContaining('does not have a valid lmdb header') },
+    { code: 'PASSIVE_COLD', message: expect.stringContaining('does not have a valid lmdb header') },
   ]);
   expect(standby.failure).toBeUndefined();
 });
@@ -328,6 +328,6 @@ test('keeps running after an internal error in the active instance', async () =>
   const dataDir = newDataDir();
   const { standby, errors } = follow(url, dataDir, await storageOf(dataDir, []));
   await until(() => errors.recent.length > 0, 'the error to be reported');
-  expect(errors.recent).toMatchObject([{ code: 'STANDBY_COLD' }]);
+  expect(errors.recent).toMatchObject([{ code: 'PASSIVE_COLD' }]);
   expect(standby.failure).toBeUndefined();
 });

@@ -83,7 +83,7 @@ nightlyTest('large-size')(
     active.start([`--dest-endpoints=${slow.url}`]);
     await active.until(status => (status.destination.operations ?? 0) > 1_000);
     passive.start();
-    await passive.until(({ ha }) => ha?.role === 'standby');
+    await passive.until(({ ha }) => ha?.role === 'passive');
     expect(await active.status()).toMatchObject({ phase: 'bootstrapping' });
     await active.kill('SIGKILL');
     // Delete both keys that were already copied and keys that were not.

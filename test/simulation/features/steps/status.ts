@@ -50,7 +50,7 @@ export const isReplicating: Condition = ({ phase, verdict }) =>
 export const isRehearsing: Condition = ({ phase }) => phase === 'rehearsing';
 export const isGood: Condition = ({ verdict }) => verdict?.state === 'good';
 export const isActive: Condition = ({ ha }) => ha?.role === 'writer';
-export const isWarm: Condition = ({ ha }) => ha?.standby?.warm === true;
+export const isWarm: Condition = ({ ha }) => ha?.passive?.warm === true;
 
 export const untilReplicating = untilStatus(isReplicating);
 export const untilRehearsing = untilStatus(isRehearsing);

@@ -9,8 +9,7 @@ import { LOG_PATH, STATE_PATH } from './log-feed.ts';
 
 /*
  * The passive instance's side of the HTTP feed that log-feed.ts serves under --ha. It fetches the
- * active instance's log, or a copy of its state. The error code STANDBY_COLD means that a passive
- * instance could not load either, and will retry.
+ * active instance's log, or a copy of its state.
  */
 
 /**
@@ -27,7 +26,7 @@ const FLUSH_BYTES = 16 * 1024 ** 2;
 
 /**
  * Opens a stream of frames with the active instance's log after `from`. Fatal errors become
- * STANDBY_COLD. The stream throws STATUS_UNREACHABLE if it is interrupted.
+ * PASSIVE_COLD. The stream throws STATUS_UNREACHABLE if it is interrupted.
  */
 export async function openLog(
   active: RunningSyncer,
@@ -44,7 +43,7 @@ export async function openLog(
 
 /**
  * Downloads a copy of the active instance's state into `dir`, which must not exist. Fatal errors
- * become STANDBY_COLD. Throws STATUS_UNREACHABLE if the stream is interrupted.
+ * become PASSIVE_COLD. Throws STATUS_UNREACHABLE if the stream is interrupted.
  */
 export async function receiveState(
   active: RunningSyncer,

@@ -21,9 +21,9 @@ import type { SegmentedLog } from '../../../../storage/log/segmented-log.ts';
 import type { State } from '../../../../storage/state/state.ts';
 
 /*
- * The active instance's side of the HTTP feed under --ha; feed-client.ts is the other side. In the
- * error codes, STANDBY means a passive instance: STANDBY_EARLY tells it to retry later, for
- * whatever reason, and STANDBY_BEHIND to fetch a copy of the state.
+ * The active instance's side of the HTTP feed under --ha; feed-client.ts is the other side.
+ * PASSIVE_WAITING tells a passive instance to retry later, and PASSIVE_BEHIND to fetch a copy of the
+ * state.
  */
 
 export const LOG_PATH = '/ha/log';
@@ -113,8 +113,8 @@ export class LogFeed {
   }
 
   /**
-   * Streams the log after the position in the query until either side stops. Throws STANDBY_BEHIND
-   * if the passive instance needs entries that were trimmed, and STANDBY_EARLY if it is ahead of
+   * Streams the log after the position in the query until either side stops. Throws PASSIVE_BEHIND
+   * if the passive instance needs entries that were trimmed, and PASSIVE_WAITING if it is ahead of
    * this instance or cannot be served right now.
    */
   async sendLog(request: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -124,13 +124,13 @@ export class LogFeed {
     const { commit } = this.#options.positions();
     if (this.#isFinishing || this.#connections.size >= MAX_FOLLOWERS || from > commit) {
       throw new SyncerError(
-        'STANDBY_EARLY',
+        'PASSIVE_WAITING',
         `the active instance, at entry ${commit}, cannot send its log right now`,
       );
     }
     if (from < log.base.index || log.termAt(from) !== term) {
       const text = `the active instance's log starts after entry ${log.base.index}, or has a different term at entry ${from}`;
-      throw new SyncerError('STANDBY_BEHIND', text);
+      throw new SyncerError('PASSIVE_BEHIND', text);
     }
     let end: () => void = () => undefined;
     const connection: PassiveConnection = {
@@ -158,7 +158,7 @@ export class LogFeed {
   }
 
   /**
-   * Streams a copy of the state store. Throws STANDBY_EARLY if the log does not reach back to the
+   * Streams a copy of the state store. Throws PASSIVE_WAITING if the log does not reach back to the
    * state's index, or the disk has no space for a copy.
    */
   async sendState(_: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -166,7 +166,10 @@ export class LogFeed {
     await this.#requireSpace();
     const { index } = state.confirmed;
     if (this.#isCopying || this.#isFinishing || log.base.index > index) {
-      throw new SyncerError('STANDBY_EARLY', 'the active instance cannot copy its state right now');
+      throw new SyncerError(
+        'PASSIVE_WAITING',
+        'the active instance cannot copy its state right now',
+      );
     }
     const dir = dataDir.stateCopy;
     const copy = { index };
@@ -196,7 +199,7 @@ export class LogFeed {
     const shortage = await diskSpaceShortage(dataDir.path, await state.copyBytes());
     if (shortage === undefined) return;
     throw new SyncerError(
-      'STANDBY_EARLY',
+      'PASSIVE_WAITING',
       `the active instance lacks the disk space to copy its state: ${shortage}`,
     );
   }
@@ -305,7 +308,8 @@ function parseNatural(text: string | null): number {
 export function feedRoutes(feed: () => LogFeed | undefined): readonly Route[] {
   const activeFeed = (): LogFeed => {
     const found = feed();
-    if (found === undefined) throw new SyncerError('STANDBY_EARLY', 'this instance is not active');
+    if (found === undefined)
+      throw new SyncerError('PASSIVE_WAITING', 'this instance is not active');
     return found;
   };
   return [

@@ -31,10 +31,7 @@ import { openLog, receiveState } from './feed-client.ts';
 
 /*
  * Under --ha, only the active instance is a learner of the source. A passive instance is "warm"
- * while it keeps receiving the active one's log, so that it can take over without a snapshot. In
- * the error codes here, STANDBY means a passive instance: STANDBY_EARLY is "retry later",
- * STANDBY_BEHIND "the entries needed were trimmed", and STANDBY_COLD "the data could not be
- * loaded".
+ * while it keeps receiving the active one's log, so that it can take over without a snapshot.
  */
 
 const READ_BYTES = 512 * 1024;
@@ -141,7 +138,7 @@ export class PassiveFollower implements Follower<Storage> {
 
   /**
    * True if the active instance reports that it has lost the source (`isDeaf`), or the last attempt
-   * to follow it failed with STANDBY_EARLY. It may then have no learner.
+   * to follow it failed with PASSIVE_WAITING. It may then have no learner.
    */
   get suspectsActive(): boolean {
     return this.#suspectsActive && !this.#abort.signal.aborted;
@@ -221,7 +218,7 @@ export class PassiveFollower implements Follower<Storage> {
   #handleFailure(error: SyncerError): void {
     const { logger, errors } = this.#context;
     errors.record(error);
-    this.#suspectsActive = error.code === 'STANDBY_EARLY';
+    this.#suspectsActive = error.code === 'PASSIVE_WAITING';
     logger.info(
       { code: error.code, reason: error.message },
       'could not follow the active instance',
@@ -243,7 +240,7 @@ export class PassiveFollower implements Follower<Storage> {
     try {
       await this.#followLog(active, signal);
     } catch (error) {
-      if (toSyncerError(error).code !== 'STANDBY_BEHIND') throw error;
+      if (toSyncerError(error).code !== 'PASSIVE_BEHIND') throw error;
       await this.#copyState(active, signal);
       await this.#followLog(active, signal);
     }
@@ -332,7 +329,7 @@ export class PassiveFollower implements Follower<Storage> {
     await log.trim(state.durable.index);
     if (this.#isFull && log.sizeBytes < config.logMaxSize) {
       throw new SyncerError(
-        'STANDBY_EARLY',
+        'PASSIVE_WAITING',
         'the local log has space again; reconnecting to fetch the dropped entries',
       );
     }
@@ -346,7 +343,7 @@ export class PassiveFollower implements Follower<Storage> {
     const { state, settled } = this.#storage;
     if (state.confirmed.index < entries.forgotten) {
       const text = `only the active instance's state has the results of the entries up to ${entries.forgotten}`;
-      throw new SyncerError('STANDBY_BEHIND', text);
+      throw new SyncerError('PASSIVE_BEHIND', text);
     }
     await settled.replace(entries);
   }
@@ -397,13 +394,13 @@ export class PassiveFollower implements Follower<Storage> {
       const index = await withoutFatalErrors(`the copy in ${dir}`, () => state.indexOfCopy(dir));
       if (index <= state.confirmed.index) {
         throw new SyncerError(
-          'STANDBY_EARLY',
+          'PASSIVE_WAITING',
           "the active instance's state is not newer than the local one",
         );
       }
       await state.adoptCopy(dir, index);
     } catch (error) {
-      const isCold = toSyncerError(error).code === 'STANDBY_COLD';
+      const isCold = toSyncerError(error).code === 'PASSIVE_COLD';
       this.#extraDelayMs = isCold ? OPERATOR_RETRY_MS : COPY_RETRY_MS;
       throw error;
     } finally {
