@@ -150,7 +150,7 @@ function findLearnerError({ undo, last_errors }: Status, nowMs: number): string 
   )?.message;
 }
 
-/** Returns undefined unless replica mode is undoing a promotion. */
+/** Returns undefined unless a promotion or a rehearsal is being undone. */
 export function assessUndo(status: Status, nowMs: number): Assessment | undefined {
   const { undo } = status;
   if (undo === undefined || !isUndoing(status)) return undefined;
