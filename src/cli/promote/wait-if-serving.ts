@@ -5,6 +5,7 @@ import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import type { Status } from '../../server/status/status.ts';
+import { modeOf } from '../modes.ts';
 import type { Terminal } from '../terminal/confirm.ts';
 import { print } from '../terminal/print.ts';
 import type { PromotionMethod } from './fence.ts';
@@ -14,11 +15,6 @@ import type { PromotionMethod } from './fence.ts';
 const WAIT_SECONDS = 10;
 /** A failover from a lost primary waits this long for it. */
 const PROBE_MS = 1_000;
-
-const WITHOUT_LOSS: Readonly<Record<Config['mode'], string>> = {
-  replica: 'run `etcd-syncer switchover` instead',
-  mirror: 'stop its clients, and run `etcd-syncer promote` instead',
-};
 
 export interface WaitOptions {
   readonly mode: Config['mode'];
@@ -42,7 +38,7 @@ export async function waitIfServing(
   if (!plan.ready || plan.promoted_at !== undefined) return;
   print(output, [
     'The primary is serving. A failover loses the writes that it accepts from now on.',
-    `To lose nothing, press Ctrl-C, and ${WITHOUT_LOSS[mode]}.`,
+    `To lose nothing, press Ctrl-C, and ${modeOf({ mode }).promotion.losslessAlternative}.`,
     `The failover begins in ${WAIT_SECONDS} s. --yes skips this wait.`,
   ]);
   await pause(1_000 * WAIT_SECONDS, signal);
