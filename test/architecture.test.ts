@@ -14,6 +14,7 @@ const FOLDERS = [
   'base',
   'etcd',
   'checkpoint',
+  'ownership',
   'storage',
   'apply',
   'history',
@@ -28,6 +29,7 @@ const FOLDERS = [
   'preflight',
   'learner',
   'old-source',
+  'check',
   'modes',
   'mirror',
   'replica',
@@ -35,6 +37,7 @@ const FOLDERS = [
   'init',
   'cli',
 ];
+const MODES = ['mirror', 'replica'];
 /** Likewise inside src/replica. The files in its root come last. */
 const REPLICA_FOLDERS = [
   'core',
@@ -81,7 +84,7 @@ const MIRROR_FOLDERS = [
 /** These serve the learner. The server and mirror mode know sources only through mirror/source. */
 const LEARNER_ONLY = ['apply', 'raft', 'transport', 'learner'];
 const PURE =
-  /^(base\/model|etcd\/(wire|paging\/page-cursor)|raft|apply|mirror\/writer\/planner|replica\/core|server\/operations\/step-runner|gateway\/(route|identify|memory|pairs))\b/;
+  /^(base\/model|etcd\/(wire|paging\/page-cursor)|ownership|raft|apply|mirror\/writer\/planner|replica\/core|server\/operations\/step-runner|gateway\/(route|identify|memory|pairs))\b/;
 
 function textOf(file: string): string {
   return readFileSync(join(src, file), 'utf8');
@@ -127,6 +130,33 @@ test('the two modes and the gateway do not import each other', () => {
   const crosses = (from: string, to: string): boolean =>
     modeOf(from) !== undefined && modeOf(to) !== undefined && modeOf(from) !== modeOf(to);
   expect(imports(crosses)).toEqual([]);
+});
+
+test('the commands import only the entry file of each mode', () => {
+  expect(imports((from, to) => folderOf(from) === 'cli' && MODES.includes(folderOf(to)))).toEqual(
+    MODES.map(mode => `cli/modes.ts -> ${mode}/mode.ts`),
+  );
+});
+
+test("a mode's entry file loads only the stored direction at once, since every command loads it", () => {
+  const loadedBy = (file: string): readonly string[] =>
+    importsOf(file, textOf(file).replaceAll(/^import type [^;]+;|import\(/gm, '')).filter(
+      imported => folderOf(imported) === folderOf(file),
+    );
+  expect(MODES.flatMap(mode => loadedBy(`${mode}/mode.ts`))).toEqual([
+    'mirror/failback/reverse-options.ts',
+    'replica/records/direction.ts',
+    'replica/records/known-clusters.ts',
+  ]);
+});
+
+test('outside the modes, only config and init ask for a mode by name', () => {
+  const name = `'(${MODES.join('|')})'`;
+  const asks = new RegExp(
+    `([!=]==\\s+|case |(includes|has)\\()${name}|${name}\\s+([!=]==|in )|\\bis(Mirror|Replica)\\b`,
+  );
+  const outside = files.filter(file => ![...MODES, 'config', 'init'].includes(folderOf(file)));
+  expect(outside.filter(file => asks.test(textOf(file)))).toEqual([]);
 });
 
 test('imports point down inside replica mode', () => {
@@ -180,7 +210,7 @@ test('no source imports another', () => {
 
 test("only the raft source and replica mode use the learner's folders", () => {
   const isNeutral = (file: string): boolean =>
-    /^(config|clusters|applications|contract|server|preflight|download|old-source|mirror\/(?!sources\/raft))/.test(
+    /^(config|clusters|applications|contract|server|preflight|download|old-source|check|modes|mirror\/(?!sources\/raft))/.test(
       file,
     );
   expect(imports((from, to) => isNeutral(from) && LEARNER_ONLY.includes(folderOf(to)))).toEqual([]);
