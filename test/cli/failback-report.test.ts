@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { endText, planText } from '../../src/cli/failback/report.ts';
 import type { MirrorFailbackPlan } from '../../src/contract/status/switchover-status.ts';
+import { printed } from '../kit/printed.ts';
 
 const PLAN: MirrorFailbackPlan = {
   old_source: { cluster_id: 'a', client_urls: ['http://a:2379'] },
@@ -16,15 +17,18 @@ const PLAN: MirrorFailbackPlan = {
 };
 
 test("the plan distinguishes an old source without clients' writes from an unwatched one", () => {
-  expect(planText(PLAN)).toMatch(/old primary: +unknown, because no etcd-syncer is watching/);
-  expect(planText(PLAN, { state: 'writable' })).toMatch(/old primary: +none seen/);
-  expect(planText(PLAN, { state: 'writable', save_error: 'it was restored' })).toMatch(
+  expect(printed(planText(PLAN))).toMatch(
+    /old primary: +unknown, because no etcd-syncer is watching/,
+  );
+  expect(printed(planText(PLAN, { state: 'writable' }))).toMatch(/old primary: +none seen/);
+  expect(printed(planText(PLAN, { state: 'writable', save_error: 'it was restored' }))).toMatch(
     /old primary: +unknown.*\n.*cluster: none seen/,
   );
 });
 
 test('the plan counts the revisions of the old source that the service has not dated', () => {
-  const textAt = (revision: number) => planText({ ...PLAN, revision }, { state: 'writable' });
+  const textAt = (revision: number) =>
+    printed(planText({ ...PLAN, revision }, { state: 'writable' }));
   expect(textAt(7)).toContain('has 2 revisions of unknown time');
   expect(textAt(5)).not.toContain('unknown time');
 });
@@ -34,7 +38,7 @@ test.each([
   [600, false],
 ])('the plan shows a write at the old source %i s ago, and warns: %s', (seconds, warns) => {
   const last_client_write_at = new Date(Date.now() - seconds * 1_000).toISOString();
-  const text = planText(PLAN, { state: 'writable', last_client_write_at });
+  const text = printed(planText(PLAN, { state: 'writable', last_client_write_at }));
   expect(text).toContain(last_client_write_at);
   expect(text.includes('Move them first')).toBe(warns);
 });
@@ -42,12 +46,12 @@ test.each([
 test('with --yes, a ready plan is reduced to its warnings', () => {
   const plan = { ...PLAN, revision: 4, warnings: ['a user differs'] };
   const watched = { state: 'writable', last_client_write_at: new Date().toISOString() } as const;
-  const full = planText(plan, watched);
+  const full = printed(planText(plan, watched));
   const warnings = full.split('\n').filter(line => /^(Warning|Keep clients)/.test(line));
   expect(warnings).toHaveLength(4);
-  expect(planText(plan, watched, { yes: true })).toBe(`${warnings.join('\n')}\n`);
-  expect(planText(plan, watched, { yes: true, dryRun: true })).toBe(full);
-  expect(planText({ ...plan, blockers: ['down'] }, watched, { yes: true })).toMatch(
+  expect(printed(planText(plan, watched, { yes: true }))).toBe(`${warnings.join('\n')}\n`);
+  expect(printed(planText(plan, watched, { yes: true, dryRun: true }))).toBe(full);
+  expect(printed(planText({ ...plan, blockers: ['down'] }, watched, { yes: true }))).toMatch(
     /^Old primary.*Not ready:\n {2}- down/s,
   );
 });
@@ -57,7 +61,9 @@ test.each([
   [false, 'To make cluster a the standby of cluster b:'],
 ])('the report with reversed=%s says: %s', (reversed, line) => {
   const failback = { step: 'seeding', from: 'a', to: 'b', started_at: '' } as const;
-  const text = endText({ outcome: 'prepared', failback, reversed, next_steps: ['Check.'] });
+  const text = printed(
+    endText({ outcome: 'prepared', failback, reversed, next_steps: ['Check.'] }),
+  );
   expect(text.startsWith('Failback complete.')).toBe(reversed);
   expect(text).toContain(`${line}\n  1. Check.\n`);
 });
@@ -67,7 +73,7 @@ test('the report names members that serve no reads, and instances that do not fo
   const saved = { ...counts, folder: '/saved', cancels_watches: true };
   const status = { step: 'completed', from: 'a', to: 'b', started_at: '', saved } as const;
   const textWith = (more = {}) =>
-    endText({ outcome: 'completed', failback: { ...status, ...more } });
+    printed(endText({ outcome: 'completed', failback: { ...status, ...more } }));
   expect(textWith()).toMatch(/^Failback complete/);
   expect(textWith({ absent_instances: ['http://lost:9380'] })).toContain(
     'Warning: the instance at http://lost:9380 did not follow',
@@ -79,7 +85,7 @@ test('the report names members that serve no reads, and instances that do not fo
 
 test('the plan for a restored primary names --common-revision until it is given', () => {
   const textWith = (common_revision?: number) =>
-    planText({ ...PLAN, rebuilt: true, common_revision }, undefined, { yes: true });
+    printed(planText({ ...PLAN, rebuilt: true, common_revision }, undefined, { yes: true }));
   expect(textWith()).toContain('--common-revision');
   expect(textWith(5)).not.toContain('--common-revision');
 });

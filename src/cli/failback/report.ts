@@ -1,5 +1,4 @@
 import { join } from 'node:path';
-import { printable } from '../../base/util/printable.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
 import { formatCount, formatCountOf } from '../../base/util/units.ts';
 import {
@@ -14,6 +13,7 @@ import type {
   SavedData,
 } from '../../contract/status/switchover-status.ts';
 import { describeForwarding, initialClusterAdvice, KEEP_KIT } from '../switchover/report.ts';
+import { item, type Line, printableLines, type Text } from '../terminal/print.ts';
 import { quoteReadable } from '../terminal/readable.ts';
 import { details, isVerbose } from '../terminal/verbose.ts';
 import { clusterName, identifyCluster } from '../terminal/cluster-names.ts';
@@ -48,13 +48,13 @@ function isDecided({ blockers }: Plan, { yes, dryRun }: Confirmation): boolean {
   return yes === true && dryRun !== true && blockers.length === 0;
 }
 
-export function planText(plan: Plan, watched?: OldSourceStatus, flags: Confirmation = {}): string {
+export function planText(plan: Plan, watched?: OldSourceStatus, flags: Confirmation = {}): Text {
   const { actions, notes, urgent, isPrepared } = intentOf(plan);
   const unsaved = isPrepared ? undefined : watched;
-  if (isDecided(plan, flags)) return textOf([...urgent, ...warningLines(plan, unsaved)]);
+  if (isDecided(plan, flags)) return printableLines([...urgent, ...warningLines(plan, unsaved)]);
   const overwrite = 'Overwrite it, and make it the standby of the promoted cluster.';
   const intent = ['A failback will:', ...numbered([...actions, overwrite]), MOVES_NO_CLIENTS];
-  return textOf([
+  return printableLines([
     ...clusterLines(plan),
     ...(isPrepared ? [] : lateWriteLines(plan, watched)),
     ...verdictLines(plan, unsaved, [...(isPrepared ? [] : intent), ...notes]),
@@ -107,7 +107,7 @@ export function nextSteps(isReversed: boolean): readonly string[] {
   ];
 }
 
-export function endText(result: FailbackResult, initialCluster?: string): string {
+export function endText(result: FailbackResult, initialCluster?: string): Text {
   const { failback, reversed, next_steps } = result;
   if (failback === undefined) return '';
   if (failback.step === 'rolled-back') return rollbackText(failback, reversed !== undefined);
@@ -120,7 +120,7 @@ export function endText(result: FailbackResult, initialCluster?: string): string
   const heading = reversed
     ? 'Clients stay at the promoted cluster. Next:'
     : `To make cluster ${from} the standby of cluster ${to}:`;
-  return textOf([
+  return printableLines([
     ...(reversed === false ? [] : [complete]),
     ...(saved ? savedLines(saved) : [describeAbsentSave(failback)]),
     ...(next_steps
@@ -131,14 +131,14 @@ export function endText(result: FailbackResult, initialCluster?: string): string
 }
 
 /** @param isWithdrawn true if an abort has only withdrawn the permission, from a cluster that was never fenced */
-function rollbackText({ from, error, fenced }: FailbackStatus, isWithdrawn: boolean): string {
+function rollbackText({ from, error, fenced }: FailbackStatus, isWithdrawn: boolean): Text {
   const kept = `Cluster ${clusterName(from)} has all its data and`;
   const rolledBack = 'The failback was rolled back.';
   if (isWithdrawn)
-    return textOf([
+    return printableLines([
       `${rolledBack} ${kept} accepts writes: let clients use only one of the two clusters.`,
     ]);
-  return textOf([
+  return printableLines([
     error === undefined ? rolledBack : `${error.code}: ${error.message}`,
     `${kept} ${fenced ? 'keeps its virtual members' : 'its own leader again'}, so keep clients away from it.`,
   ]);
@@ -216,8 +216,8 @@ function lateWriteLines(
   ];
 }
 
-function numbered(steps: readonly string[]): readonly string[] {
-  return steps.flatMap((step, i) => `  ${i + 1}. ${step.replaceAll('\n', '\n     ')}`.split('\n'));
+function numbered(steps: readonly string[]): readonly Line[] {
+  return steps.map((step, i) => item(`  ${i + 1}. `, step));
 }
 
 function clusterLines(plan: Plan): readonly string[] {
@@ -249,12 +249,12 @@ function warningLines(plan: Plan, watched: OldSourceStatus | undefined): readonl
 function verdictLines(
   plan: Plan,
   watched: OldSourceStatus | undefined,
-  intent: readonly string[],
-): readonly string[] {
+  intent: readonly Line[],
+): readonly Line[] {
   const warnings = warningLines(plan, watched);
   return plan.blockers.length === 0
     ? ['', ...intent, ...warnings, '', 'Ready.']
-    : [...warnings, '', 'Not ready:', ...plan.blockers.map(each => `  - ${each}`)];
+    : [...warnings, '', 'Not ready:', ...plan.blockers.map(each => item('  - ', each))];
 }
 
 function savedLines(saved: SavedData): readonly string[] {
@@ -299,8 +299,4 @@ function warningsOf(saved: SavedData): readonly string[] {
     users + roles > 0 &&
       `${formatCountOf(users, 'user')} and ${formatCountOf(roles, 'role')} differed between the clusters. The old primary's versions are only in the snapshot.`,
   ].filter(text => text !== false);
-}
-
-function textOf(lines: readonly string[]): string {
-  return lines.map(line => `${printable(line)}\n`).join('');
 }
