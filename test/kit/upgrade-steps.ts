@@ -38,7 +38,7 @@ export class UpgradeSteps {
 
 /** Returns the text from a heading to the next one of the same level. */
 function section(heading: string, text: string): string {
-  const [, rest = ''] = text.split(`\n${heading}\n`);
+  const [, rest = ''] = `\n${text}`.split(`\n${heading}\n`);
   const [level] = heading.split(' ');
   return rest.split(`\n${level} `)[0] ?? '';
 }
