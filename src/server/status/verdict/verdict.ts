@@ -41,9 +41,8 @@ import { FAILOVER_HINT, type Fault, sourceFault, sourceFaultInRehearsal } from '
 import { assessSwitchover } from './switchover-verdict.ts';
 
 /*
- * Derives the verdict, the one-line assessment in `status` and on the status page. Some
- * released names mislead: the phase `standby` and `ha.passive` mean a passive instance under --ha,
- * `ha.writer` is the active instance, and the phase `seating` means connecting to the source.
+ * Derives the verdict, the one-line assessment in `status` and on the status page. `ha.writer`
+ * is the active instance, and the phase `seating` means connecting to the source.
  */
 
 /** The threshold of the alert EtcdSyncerLagging. */
