@@ -11,10 +11,10 @@ import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import { type PromotionStatus, withIgnoredOptions } from '../../contract/promotion/types.ts';
 import type { RestartKind } from '../../contract/restarts.ts';
 import { describeCopier } from '../../contract/status/copier-status.ts';
-import { detail, item, type Line, printableLines } from '../terminal/print.ts';
-import { isVerbose } from '../terminal/verbose.ts';
 import { identifyCluster, nameOfSide } from '../terminal/cluster-names.ts';
+import { detail, item, type Line, printableLines } from '../terminal/print.ts';
 import { formatRestarts } from '../terminal/restart-lines.ts';
+import { isVerbose } from '../terminal/verbose.ts';
 
 /*
  * Formats the result of `promote`, which ends replication and opens the destination to clients.

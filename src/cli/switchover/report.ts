@@ -4,10 +4,10 @@ import type {
   SwitchoverAttempt,
   SwitchoverCheck,
 } from '../../contract/status/switchover-status.ts';
-import { detail, item, type Line, printableLines, type Text } from '../terminal/print.ts';
-import { details, isVerbose } from '../terminal/verbose.ts';
 import { clusterName, identifyCluster } from '../terminal/cluster-names.ts';
+import { detail, item, type Line, printableLines, type Text } from '../terminal/print.ts';
 import { formatRestarts } from '../terminal/restart-lines.ts';
+import { details, isVerbose } from '../terminal/verbose.ts';
 
 const PAUSE =
   'Writes pause briefly. If the link between the primary and etcd-syncer fails meanwhile, they stop until it returns.';

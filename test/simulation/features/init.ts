@@ -15,8 +15,8 @@ import { change, hasChanged, replicatesFrom } from './steps/changes.ts';
 import { quiet } from './steps/clients.ts';
 import { clusterOf, leavesUnchanged, memberOf, type Side } from './steps/clusters.ts';
 import {
-  type Ending,
   END_REHEARSAL,
+  type Ending,
   EXIT_REFUSED,
   FAILOVER,
   json,

@@ -24,8 +24,8 @@ import { standbyMemberName } from '../../../contract/status/member-list.ts';
 import {
   describeOldSource,
   findOldSourceProblem,
-  RECENT_WRITE_MS,
   LIFT_WRITE_FENCE,
+  RECENT_WRITE_MS,
 } from '../../../contract/status/old-source-status.ts';
 import { confirmationStep } from '../../../contract/status/primary-status.ts';
 import { remedyFor } from '../../../etcd/alarms.ts';
