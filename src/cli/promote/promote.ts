@@ -279,10 +279,10 @@ function refuseAfterReturn(service: Status): void {
   throw new SyncerError('DEST_PROMOTED', text);
 }
 
-function targetOf({ mode = 'mirror', ...status }: Status): Target {
+function targetOf(status: Status): Target {
   const ofService = status.promotion_options ?? {};
   return {
-    mode,
+    mode: status.mode,
     source: status.source.kind ?? 'raft',
     isReversed: isReversedIn(status),
     ofService,
