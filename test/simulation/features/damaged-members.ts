@@ -21,7 +21,7 @@ import {
 
 import { wait } from './steps/flow.ts';
 import { churn, compact, fill, numbered, outgrowLog, put } from './steps/keys.ts';
-import { followOutput } from './steps/logs.ts';
+import { followOutput, logging } from './steps/logs.ts';
 import { serviceOf, whileStopped } from './steps/machines.ts';
 import { beforeFirstStart, firstStartAfter } from './steps/pairs.ts';
 import { kill, start } from './steps/power.ts';
@@ -191,7 +191,7 @@ feature(
     churn('standby', 3),
     compact('standby'),
     damageAllButLast('standby'),
-    passesDamaged(END_REHEARSAL, 'changes.jsonl'),
+    logging('some', SENDER_DAMAGED, succeeds(END_REHEARSAL, 'changes.jsonl')),
     catchesUp,
   ],
   { sizes: [1, 3] },
