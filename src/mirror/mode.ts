@@ -72,8 +72,9 @@ export const mirror: ModeDefinition = {
   },
 
   async completeConfig(context) {
-    const { complete } = await loadSource(context.config);
-    return (await complete?.(context)) ?? context.config;
+    if (context.config.source !== 'watch') return context.config;
+    const { resolveAutoPrefixes } = await import('./sources/watch/auto-prefixes.ts');
+    return await resolveAutoPrefixes(context);
   },
 
   async openStandby(context) {

@@ -40,8 +40,6 @@ export interface Source {
   readonly check?: (config: Config, options: Omit<CheckOptions, 'source'>) => Promise<CheckReport>;
   /** Tests the network to a source that is not etcd for an MTU black hole. */
   readonly pathProbes?: (context: Context) => Promise<readonly PathProbe[]>;
-  /** Fills in the parts of the configuration that must be read from the source. */
-  readonly complete?: (context: Context) => Promise<Config>;
   /**
    * Returns false if the data directory is unusable for this source. It is then emptied, and the
    * destination is compared in full.

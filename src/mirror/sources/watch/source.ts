@@ -1,7 +1,6 @@
 import { sourceCluster } from '../../../clusters/cluster.ts';
 import { IndependentDriver } from '../../independent/independent-driver.ts';
 import type { Source } from '../../source/source.ts';
-import { resolveAutoPrefixes } from './auto-prefixes.ts';
 import { openOfflineWatch } from './offline-source.ts';
 import {
   identifyByClientUrls,
@@ -21,6 +20,5 @@ export const watchSource: Source = {
   createDriver: context => new IndependentDriver(context, openWatch),
   openOffline: openOfflineWatch,
   verifyHistory: verifyWatchedHistory,
-  complete: resolveAutoPrefixes,
   canResume: watchesSameKeys,
 };
