@@ -51,7 +51,10 @@ test('a printed shell command has no control characters, and the shell restores 
 test('status escapes names', async () => {
   const logger = createLogger({ level: 'silent', format: 'json' });
   const server = new HttpServer({ listen: '127.0.0.1:0', tls: {}, tokenFile: undefined }, logger);
-  const status = assess({ ...FOLLOWING, auth_held: [HELD] });
+  const status = assess({
+    ...FOLLOWING,
+    auth_held: [{ ...HELD, since: '2026-03-01T14:05:00.000Z' }],
+  });
   server.add({
     method: 'GET',
     path: '/status',
