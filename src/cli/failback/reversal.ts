@@ -74,6 +74,7 @@ async function awaitReplication(
     if (failback.step === 'rolled-back') return { failback };
     const isSeeded = failback.step === 'completed';
     const status = await readService();
+    signal.throwIfAborted();
     tasks.update(status);
     pollsLeft = status === undefined ? pollsLeft - 1 : MAX_MISSED_POLLS;
     if (status === undefined && pollsLeft > 0) continue;
