@@ -63,7 +63,8 @@ test('status escapes names', async () => {
   });
   await server.listen();
   onTestFinished(() => server.close());
-  expect(await output('status', `--http-url=http://127.0.0.1:${server.port}`)).toContain(ESCAPED);
+  const url = `--http-url=http://127.0.0.1:${server.port}`;
+  expect(await output('status', '--verbose', url)).toContain(ESCAPED);
 });
 
 test('auth held escapes names, and auth settle accepts the escaped form', async () => {
