@@ -21,6 +21,7 @@ execFileSync(bin('pbjs'), [
   '--no-convert',
   '--no-delimited',
   '--no-service',
+  '--no-typeurl',
   '--keep-case',
   '-o',
   js,

@@ -210,20 +210,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for ResponseHeader
-         * @function getTypeUrl
-         * @memberof etcdserverpb.ResponseHeader
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        ResponseHeader.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.ResponseHeader";
-        };
-
         return ResponseHeader;
     })();
 
@@ -458,20 +444,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             if (_end !== $undefined)
                 throw $Error("missing end group");
             return message;
-        };
-
-        /**
-         * Gets the type url for KeyValue
-         * @function getTypeUrl
-         * @memberof etcdserverpb.KeyValue
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        KeyValue.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.KeyValue";
         };
 
         return KeyValue;
@@ -730,20 +702,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for RangeRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.RangeRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        RangeRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.RangeRequest";
-        };
-
         return RangeRequest;
     })();
 
@@ -938,20 +896,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for RangeResponse
-         * @function getTypeUrl
-         * @memberof etcdserverpb.RangeResponse
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        RangeResponse.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.RangeResponse";
-        };
-
         return RangeResponse;
     })();
 
@@ -1108,20 +1052,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for DeleteRangeRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.DeleteRangeRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        DeleteRangeRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.DeleteRangeRequest";
-        };
-
         return DeleteRangeRequest;
     })();
 
@@ -1275,20 +1205,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for DeleteRangeResponse
-         * @function getTypeUrl
-         * @memberof etcdserverpb.DeleteRangeResponse
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        DeleteRangeResponse.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.DeleteRangeResponse";
-        };
-
         return DeleteRangeResponse;
     })();
 
@@ -1440,20 +1356,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             if (_end !== $undefined)
                 throw $Error("missing end group");
             return message;
-        };
-
-        /**
-         * Gets the type url for TxnResponse
-         * @function getTypeUrl
-         * @memberof etcdserverpb.TxnResponse
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        TxnResponse.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.TxnResponse";
         };
 
         return TxnResponse;
@@ -1610,20 +1512,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for TxnRangesResponse
-         * @function getTypeUrl
-         * @memberof etcdserverpb.TxnRangesResponse
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        TxnRangesResponse.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.TxnRangesResponse";
-        };
-
         TxnRangesResponse.Op = (function() {
 
             /**
@@ -1752,20 +1640,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
                 if (_end !== $undefined)
                     throw $Error("missing end group");
                 return message;
-            };
-
-            /**
-             * Gets the type url for Op
-             * @function getTypeUrl
-             * @memberof etcdserverpb.TxnRangesResponse.Op
-             * @static
-             * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-             * @returns {string} The type url
-             */
-            Op.getTypeUrl = function(prefix) {
-                if (prefix === $undefined)
-                    prefix = "type.googleapis.com";
-                return prefix + "/etcdserverpb.TxnRangesResponse.Op";
             };
 
             return Op;
@@ -1927,20 +1801,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for CompactionRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.CompactionRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        CompactionRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.CompactionRequest";
-        };
-
         return CompactionRequest;
     })();
 
@@ -2072,20 +1932,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             if (_end !== $undefined)
                 throw $Error("missing end group");
             return message;
-        };
-
-        /**
-         * Gets the type url for CompactionResponse
-         * @function getTypeUrl
-         * @memberof etcdserverpb.CompactionResponse
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        CompactionResponse.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.CompactionResponse";
         };
 
         return CompactionResponse;
@@ -2242,20 +2088,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             if (_end !== $undefined)
                 throw $Error("missing end group");
             return message;
-        };
-
-        /**
-         * Gets the type url for LeaseGrantRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.LeaseGrantRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        LeaseGrantRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.LeaseGrantRequest";
         };
 
         return LeaseGrantRequest;
@@ -2451,20 +2283,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for LeaseGrantResponse
-         * @function getTypeUrl
-         * @memberof etcdserverpb.LeaseGrantResponse
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        LeaseGrantResponse.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.LeaseGrantResponse";
-        };
-
         return LeaseGrantResponse;
     })();
 
@@ -2601,20 +2419,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for LeaseRevokeRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.LeaseRevokeRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        LeaseRevokeRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.LeaseRevokeRequest";
-        };
-
         return LeaseRevokeRequest;
     })();
 
@@ -2746,20 +2550,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             if (_end !== $undefined)
                 throw $Error("missing end group");
             return message;
-        };
-
-        /**
-         * Gets the type url for LeaseRevokeResponse
-         * @function getTypeUrl
-         * @memberof etcdserverpb.LeaseRevokeResponse
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        LeaseRevokeResponse.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.LeaseRevokeResponse";
         };
 
         return LeaseRevokeResponse;
@@ -2896,20 +2686,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             if (_end !== $undefined)
                 throw $Error("missing end group");
             return message;
-        };
-
-        /**
-         * Gets the type url for LeaseKeepAliveRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.LeaseKeepAliveRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        LeaseKeepAliveRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.LeaseKeepAliveRequest";
         };
 
         return LeaseKeepAliveRequest;
@@ -3085,20 +2861,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for LeaseKeepAliveResponse
-         * @function getTypeUrl
-         * @memberof etcdserverpb.LeaseKeepAliveResponse
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        LeaseKeepAliveResponse.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.LeaseKeepAliveResponse";
-        };
-
         return LeaseKeepAliveResponse;
     })();
 
@@ -3253,20 +3015,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             if (_end !== $undefined)
                 throw $Error("missing end group");
             return message;
-        };
-
-        /**
-         * Gets the type url for LeaseTimeToLiveRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.LeaseTimeToLiveRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        LeaseTimeToLiveRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.LeaseTimeToLiveRequest";
         };
 
         return LeaseTimeToLiveRequest;
@@ -3483,148 +3231,7 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for LeaseTimeToLiveResponse
-         * @function getTypeUrl
-         * @memberof etcdserverpb.LeaseTimeToLiveResponse
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        LeaseTimeToLiveResponse.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.LeaseTimeToLiveResponse";
-        };
-
         return LeaseTimeToLiveResponse;
-    })();
-
-    etcdserverpb.LeaseLeasesRequest = (function() {
-
-        /**
-         * Properties of a LeaseLeasesRequest.
-         * @typedef {Object} etcdserverpb.LeaseLeasesRequest.$Properties
-         * @property {Array.<Uint8Array>} [$unknowns] Unknown fields preserved while decoding when enabled
-         */
-
-        /**
-         * Properties of a LeaseLeasesRequest.
-         * @memberof etcdserverpb
-         * @interface ILeaseLeasesRequest
-         * @augments etcdserverpb.LeaseLeasesRequest.$Properties
-         * @deprecated Use etcdserverpb.LeaseLeasesRequest.$Properties instead.
-         */
-
-        /**
-         * Shape of a LeaseLeasesRequest.
-         * @typedef {etcdserverpb.LeaseLeasesRequest.$Properties} etcdserverpb.LeaseLeasesRequest.$Shape
-         */
-
-        /**
-         * Constructs a new LeaseLeasesRequest.
-         * @memberof etcdserverpb
-         * @classdesc Represents a LeaseLeasesRequest.
-         * @constructor
-         * @param {etcdserverpb.LeaseLeasesRequest.$Properties=} [properties] Properties to set
-         * @property {Array.<Uint8Array>} [$unknowns] Unknown fields preserved while decoding when enabled
-         */
-        const LeaseLeasesRequest = function (properties) {
-            if (properties)
-                for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
-                    if (properties[keys[i]] != null && keys[i] !== "__proto__")
-                        this[keys[i]] = properties[keys[i]];
-        };
-
-        /**
-         * Encodes the specified LeaseLeasesRequest message. Does not implicitly {@link etcdserverpb.LeaseLeasesRequest.verify|verify} messages.
-         * @function encode
-         * @memberof etcdserverpb.LeaseLeasesRequest
-         * @static
-         * @param {etcdserverpb.LeaseLeasesRequest.$Properties} message LeaseLeasesRequest message or plain object to encode
-         * @param {$protobuf.Writer} [writer] Writer to encode to
-         * @returns {$protobuf.Writer} Writer
-         */
-        LeaseLeasesRequest.encode = function (message, writer, _depth) {
-            if (!writer)
-                writer = $Writer.create();
-            if (_depth === $undefined)
-                _depth = 0;
-            if (_depth > $util.recursionLimit)
-                throw $Error("max depth exceeded");
-            if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
-                for (let i = 0; i < message.$unknowns.length; ++i)
-                    writer.raw(message.$unknowns[i]);
-            return writer;
-        };
-
-        /**
-         * Decodes a LeaseLeasesRequest message from the specified reader or buffer.
-         * @function decode
-         * @memberof etcdserverpb.LeaseLeasesRequest
-         * @static
-         * @param {$protobuf.Reader|Uint8Array} reader Reader or buffer to decode from
-         * @param {number} [length] Message length if known beforehand
-         * @returns {etcdserverpb.LeaseLeasesRequest & etcdserverpb.LeaseLeasesRequest.$Shape} LeaseLeasesRequest
-         * @throws {Error} If the payload is not a reader or valid buffer
-         * @throws {$protobuf.util.ProtocolError} If required fields are missing
-         */
-        LeaseLeasesRequest.decode = function (reader, length, _end, _depth, _target) {
-            if (!(reader instanceof $Reader))
-                reader = $Reader.create(reader);
-            if (_depth === $undefined)
-                _depth = 0;
-            if (_depth > $Reader.recursionLimit)
-                throw $Error("max depth exceeded");
-            let end, message;
-            if (length === $undefined)
-                end = reader.len;
-            else {
-                end = reader.pos + length;
-                if (end > reader.len)
-                    throw $RangeError("index out of range");
-                length = reader.len;
-                reader.len = end;
-            }
-            message = _target || new $root.etcdserverpb.LeaseLeasesRequest();
-            while (reader.pos < end) {
-                let start = reader.pos;
-                let tag = reader.tag();
-                if (tag === _end) {
-                    _end = $undefined;
-                    break;
-                }
-                reader.skipType(tag & 7, _depth, tag);
-                if (!reader.discardUnknown) {
-                    $util.makeProp(message, "$unknowns", false);
-                    (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
-                }
-            }
-            if (length !== $undefined) {
-                if (reader.pos !== end)
-                    throw $RangeError("index out of range");
-                reader.len = length;
-            }
-            if (_end !== $undefined)
-                throw $Error("missing end group");
-            return message;
-        };
-
-        /**
-         * Gets the type url for LeaseLeasesRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.LeaseLeasesRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        LeaseLeasesRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.LeaseLeasesRequest";
-        };
-
-        return LeaseLeasesRequest;
     })();
 
     etcdserverpb.LeaseStatus = (function() {
@@ -3758,20 +3365,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             if (_end !== $undefined)
                 throw $Error("missing end group");
             return message;
-        };
-
-        /**
-         * Gets the type url for LeaseStatus
-         * @function getTypeUrl
-         * @memberof etcdserverpb.LeaseStatus
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        LeaseStatus.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.LeaseStatus";
         };
 
         return LeaseStatus;
@@ -3926,20 +3519,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             if (_end !== $undefined)
                 throw $Error("missing end group");
             return message;
-        };
-
-        /**
-         * Gets the type url for LeaseLeasesResponse
-         * @function getTypeUrl
-         * @memberof etcdserverpb.LeaseLeasesResponse
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        LeaseLeasesResponse.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.LeaseLeasesResponse";
         };
 
         return LeaseLeasesResponse;
@@ -4160,20 +3739,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for Member
-         * @function getTypeUrl
-         * @memberof etcdserverpb.Member
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        Member.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.Member";
-        };
-
         return Member;
     })();
 
@@ -4308,20 +3873,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             if (_end !== $undefined)
                 throw $Error("missing end group");
             return message;
-        };
-
-        /**
-         * Gets the type url for MemberListRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.MemberListRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        MemberListRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.MemberListRequest";
         };
 
         return MemberListRequest;
@@ -4476,20 +4027,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             if (_end !== $undefined)
                 throw $Error("missing end group");
             return message;
-        };
-
-        /**
-         * Gets the type url for MemberListResponse
-         * @function getTypeUrl
-         * @memberof etcdserverpb.MemberListResponse
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        MemberListResponse.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.MemberListResponse";
         };
 
         return MemberListResponse;
@@ -4647,20 +4184,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             if (_end !== $undefined)
                 throw $Error("missing end group");
             return message;
-        };
-
-        /**
-         * Gets the type url for MemberAddRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.MemberAddRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        MemberAddRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.MemberAddRequest";
         };
 
         return MemberAddRequest;
@@ -4834,20 +4357,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for MemberAddResponse
-         * @function getTypeUrl
-         * @memberof etcdserverpb.MemberAddResponse
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        MemberAddResponse.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.MemberAddResponse";
-        };
-
         return MemberAddResponse;
     })();
 
@@ -4982,20 +4491,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             if (_end !== $undefined)
                 throw $Error("missing end group");
             return message;
-        };
-
-        /**
-         * Gets the type url for MemberRemoveRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.MemberRemoveRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        MemberRemoveRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.MemberRemoveRequest";
         };
 
         return MemberRemoveRequest;
@@ -5152,148 +4647,7 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for MemberRemoveResponse
-         * @function getTypeUrl
-         * @memberof etcdserverpb.MemberRemoveResponse
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        MemberRemoveResponse.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.MemberRemoveResponse";
-        };
-
         return MemberRemoveResponse;
-    })();
-
-    etcdserverpb.StatusRequest = (function() {
-
-        /**
-         * Properties of a StatusRequest.
-         * @typedef {Object} etcdserverpb.StatusRequest.$Properties
-         * @property {Array.<Uint8Array>} [$unknowns] Unknown fields preserved while decoding when enabled
-         */
-
-        /**
-         * Properties of a StatusRequest.
-         * @memberof etcdserverpb
-         * @interface IStatusRequest
-         * @augments etcdserverpb.StatusRequest.$Properties
-         * @deprecated Use etcdserverpb.StatusRequest.$Properties instead.
-         */
-
-        /**
-         * Shape of a StatusRequest.
-         * @typedef {etcdserverpb.StatusRequest.$Properties} etcdserverpb.StatusRequest.$Shape
-         */
-
-        /**
-         * Constructs a new StatusRequest.
-         * @memberof etcdserverpb
-         * @classdesc Represents a StatusRequest.
-         * @constructor
-         * @param {etcdserverpb.StatusRequest.$Properties=} [properties] Properties to set
-         * @property {Array.<Uint8Array>} [$unknowns] Unknown fields preserved while decoding when enabled
-         */
-        const StatusRequest = function (properties) {
-            if (properties)
-                for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
-                    if (properties[keys[i]] != null && keys[i] !== "__proto__")
-                        this[keys[i]] = properties[keys[i]];
-        };
-
-        /**
-         * Encodes the specified StatusRequest message. Does not implicitly {@link etcdserverpb.StatusRequest.verify|verify} messages.
-         * @function encode
-         * @memberof etcdserverpb.StatusRequest
-         * @static
-         * @param {etcdserverpb.StatusRequest.$Properties} message StatusRequest message or plain object to encode
-         * @param {$protobuf.Writer} [writer] Writer to encode to
-         * @returns {$protobuf.Writer} Writer
-         */
-        StatusRequest.encode = function (message, writer, _depth) {
-            if (!writer)
-                writer = $Writer.create();
-            if (_depth === $undefined)
-                _depth = 0;
-            if (_depth > $util.recursionLimit)
-                throw $Error("max depth exceeded");
-            if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
-                for (let i = 0; i < message.$unknowns.length; ++i)
-                    writer.raw(message.$unknowns[i]);
-            return writer;
-        };
-
-        /**
-         * Decodes a StatusRequest message from the specified reader or buffer.
-         * @function decode
-         * @memberof etcdserverpb.StatusRequest
-         * @static
-         * @param {$protobuf.Reader|Uint8Array} reader Reader or buffer to decode from
-         * @param {number} [length] Message length if known beforehand
-         * @returns {etcdserverpb.StatusRequest & etcdserverpb.StatusRequest.$Shape} StatusRequest
-         * @throws {Error} If the payload is not a reader or valid buffer
-         * @throws {$protobuf.util.ProtocolError} If required fields are missing
-         */
-        StatusRequest.decode = function (reader, length, _end, _depth, _target) {
-            if (!(reader instanceof $Reader))
-                reader = $Reader.create(reader);
-            if (_depth === $undefined)
-                _depth = 0;
-            if (_depth > $Reader.recursionLimit)
-                throw $Error("max depth exceeded");
-            let end, message;
-            if (length === $undefined)
-                end = reader.len;
-            else {
-                end = reader.pos + length;
-                if (end > reader.len)
-                    throw $RangeError("index out of range");
-                length = reader.len;
-                reader.len = end;
-            }
-            message = _target || new $root.etcdserverpb.StatusRequest();
-            while (reader.pos < end) {
-                let start = reader.pos;
-                let tag = reader.tag();
-                if (tag === _end) {
-                    _end = $undefined;
-                    break;
-                }
-                reader.skipType(tag & 7, _depth, tag);
-                if (!reader.discardUnknown) {
-                    $util.makeProp(message, "$unknowns", false);
-                    (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
-                }
-            }
-            if (length !== $undefined) {
-                if (reader.pos !== end)
-                    throw $RangeError("index out of range");
-                reader.len = length;
-            }
-            if (_end !== $undefined)
-                throw $Error("missing end group");
-            return message;
-        };
-
-        /**
-         * Gets the type url for StatusRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.StatusRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        StatusRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.StatusRequest";
-        };
-
-        return StatusRequest;
     })();
 
     etcdserverpb.StatusResponse = (function() {
@@ -5607,20 +4961,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for StatusResponse
-         * @function getTypeUrl
-         * @memberof etcdserverpb.StatusResponse
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        StatusResponse.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.StatusResponse";
-        };
-
         return StatusResponse;
     })();
 
@@ -5777,20 +5117,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for AuthenticateRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.AuthenticateRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        AuthenticateRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.AuthenticateRequest";
-        };
-
         return AuthenticateRequest;
     })();
 
@@ -5944,20 +5270,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for AuthenticateResponse
-         * @function getTypeUrl
-         * @memberof etcdserverpb.AuthenticateResponse
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        AuthenticateResponse.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.AuthenticateResponse";
-        };
-
         return AuthenticateResponse;
     })();
 
@@ -6071,168 +5383,7 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for AuthEnableRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.AuthEnableRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        AuthEnableRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.AuthEnableRequest";
-        };
-
         return AuthEnableRequest;
-    })();
-
-    etcdserverpb.AuthEnableResponse = (function() {
-
-        /**
-         * Properties of an AuthEnableResponse.
-         * @typedef {Object} etcdserverpb.AuthEnableResponse.$Properties
-         * @property {etcdserverpb.ResponseHeader.$Properties|null} [header] AuthEnableResponse header
-         * @property {Array.<Uint8Array>} [$unknowns] Unknown fields preserved while decoding when enabled
-         */
-
-        /**
-         * Properties of an AuthEnableResponse.
-         * @memberof etcdserverpb
-         * @interface IAuthEnableResponse
-         * @augments etcdserverpb.AuthEnableResponse.$Properties
-         * @deprecated Use etcdserverpb.AuthEnableResponse.$Properties instead.
-         */
-
-        /**
-         * Shape of an AuthEnableResponse.
-         * @typedef {etcdserverpb.AuthEnableResponse.$Properties} etcdserverpb.AuthEnableResponse.$Shape
-         */
-
-        /**
-         * Constructs a new AuthEnableResponse.
-         * @memberof etcdserverpb
-         * @classdesc Represents an AuthEnableResponse.
-         * @constructor
-         * @param {etcdserverpb.AuthEnableResponse.$Properties=} [properties] Properties to set
-         * @property {Array.<Uint8Array>} [$unknowns] Unknown fields preserved while decoding when enabled
-         */
-        const AuthEnableResponse = function (properties) {
-            if (properties)
-                for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
-                    if (properties[keys[i]] != null && keys[i] !== "__proto__")
-                        this[keys[i]] = properties[keys[i]];
-        };
-
-        /**
-         * AuthEnableResponse header.
-         * @member {etcdserverpb.ResponseHeader.$Properties|null|undefined} header
-         * @memberof etcdserverpb.AuthEnableResponse
-         * @instance
-         */
-        AuthEnableResponse.prototype.header = null;
-
-        /**
-         * Encodes the specified AuthEnableResponse message. Does not implicitly {@link etcdserverpb.AuthEnableResponse.verify|verify} messages.
-         * @function encode
-         * @memberof etcdserverpb.AuthEnableResponse
-         * @static
-         * @param {etcdserverpb.AuthEnableResponse.$Properties} message AuthEnableResponse message or plain object to encode
-         * @param {$protobuf.Writer} [writer] Writer to encode to
-         * @returns {$protobuf.Writer} Writer
-         */
-        AuthEnableResponse.encode = function (message, writer, _depth) {
-            if (!writer)
-                writer = $Writer.create();
-            if (_depth === $undefined)
-                _depth = 0;
-            if (_depth > $util.recursionLimit)
-                throw $Error("max depth exceeded");
-            if (message.header != null && $Object.hasOwnProperty.call(message, "header"))
-                $root.etcdserverpb.ResponseHeader.encode(message.header, writer.uint32(/* id 1, wireType 2 =*/10).fork(), _depth + 1).ldelim();
-            if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
-                for (let i = 0; i < message.$unknowns.length; ++i)
-                    writer.raw(message.$unknowns[i]);
-            return writer;
-        };
-
-        /**
-         * Decodes an AuthEnableResponse message from the specified reader or buffer.
-         * @function decode
-         * @memberof etcdserverpb.AuthEnableResponse
-         * @static
-         * @param {$protobuf.Reader|Uint8Array} reader Reader or buffer to decode from
-         * @param {number} [length] Message length if known beforehand
-         * @returns {etcdserverpb.AuthEnableResponse & etcdserverpb.AuthEnableResponse.$Shape} AuthEnableResponse
-         * @throws {Error} If the payload is not a reader or valid buffer
-         * @throws {$protobuf.util.ProtocolError} If required fields are missing
-         */
-        AuthEnableResponse.decode = function (reader, length, _end, _depth, _target) {
-            if (!(reader instanceof $Reader))
-                reader = $Reader.create(reader);
-            if (_depth === $undefined)
-                _depth = 0;
-            if (_depth > $Reader.recursionLimit)
-                throw $Error("max depth exceeded");
-            let end, message, value;
-            if (length === $undefined)
-                end = reader.len;
-            else {
-                end = reader.pos + length;
-                if (end > reader.len)
-                    throw $RangeError("index out of range");
-                length = reader.len;
-                reader.len = end;
-            }
-            message = _target || new $root.etcdserverpb.AuthEnableResponse();
-            while (reader.pos < end) {
-                let start = reader.pos;
-                let tag = reader.tag();
-                if (tag === _end) {
-                    _end = $undefined;
-                    break;
-                }
-                let wireType = tag & 7;
-                switch (tag >>>= 3) {
-                case 1: {
-                        if (wireType !== 2)
-                            break;
-                        message.header = $root.etcdserverpb.ResponseHeader.decode(reader, reader.size(), $undefined, _depth + 1, message.header);
-                        continue;
-                    }
-                }
-                reader.skipType(wireType, _depth, tag);
-                if (!reader.discardUnknown) {
-                    $util.makeProp(message, "$unknowns", false);
-                    (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
-                }
-            }
-            if (length !== $undefined) {
-                if (reader.pos !== end)
-                    throw $RangeError("index out of range");
-                reader.len = length;
-            }
-            if (_end !== $undefined)
-                throw $Error("missing end group");
-            return message;
-        };
-
-        /**
-         * Gets the type url for AuthEnableResponse
-         * @function getTypeUrl
-         * @memberof etcdserverpb.AuthEnableResponse
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        AuthEnableResponse.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.AuthEnableResponse";
-        };
-
-        return AuthEnableResponse;
     })();
 
     etcdserverpb.AuthDisableRequest = (function() {
@@ -6345,168 +5496,7 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for AuthDisableRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.AuthDisableRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        AuthDisableRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.AuthDisableRequest";
-        };
-
         return AuthDisableRequest;
-    })();
-
-    etcdserverpb.AuthDisableResponse = (function() {
-
-        /**
-         * Properties of an AuthDisableResponse.
-         * @typedef {Object} etcdserverpb.AuthDisableResponse.$Properties
-         * @property {etcdserverpb.ResponseHeader.$Properties|null} [header] AuthDisableResponse header
-         * @property {Array.<Uint8Array>} [$unknowns] Unknown fields preserved while decoding when enabled
-         */
-
-        /**
-         * Properties of an AuthDisableResponse.
-         * @memberof etcdserverpb
-         * @interface IAuthDisableResponse
-         * @augments etcdserverpb.AuthDisableResponse.$Properties
-         * @deprecated Use etcdserverpb.AuthDisableResponse.$Properties instead.
-         */
-
-        /**
-         * Shape of an AuthDisableResponse.
-         * @typedef {etcdserverpb.AuthDisableResponse.$Properties} etcdserverpb.AuthDisableResponse.$Shape
-         */
-
-        /**
-         * Constructs a new AuthDisableResponse.
-         * @memberof etcdserverpb
-         * @classdesc Represents an AuthDisableResponse.
-         * @constructor
-         * @param {etcdserverpb.AuthDisableResponse.$Properties=} [properties] Properties to set
-         * @property {Array.<Uint8Array>} [$unknowns] Unknown fields preserved while decoding when enabled
-         */
-        const AuthDisableResponse = function (properties) {
-            if (properties)
-                for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
-                    if (properties[keys[i]] != null && keys[i] !== "__proto__")
-                        this[keys[i]] = properties[keys[i]];
-        };
-
-        /**
-         * AuthDisableResponse header.
-         * @member {etcdserverpb.ResponseHeader.$Properties|null|undefined} header
-         * @memberof etcdserverpb.AuthDisableResponse
-         * @instance
-         */
-        AuthDisableResponse.prototype.header = null;
-
-        /**
-         * Encodes the specified AuthDisableResponse message. Does not implicitly {@link etcdserverpb.AuthDisableResponse.verify|verify} messages.
-         * @function encode
-         * @memberof etcdserverpb.AuthDisableResponse
-         * @static
-         * @param {etcdserverpb.AuthDisableResponse.$Properties} message AuthDisableResponse message or plain object to encode
-         * @param {$protobuf.Writer} [writer] Writer to encode to
-         * @returns {$protobuf.Writer} Writer
-         */
-        AuthDisableResponse.encode = function (message, writer, _depth) {
-            if (!writer)
-                writer = $Writer.create();
-            if (_depth === $undefined)
-                _depth = 0;
-            if (_depth > $util.recursionLimit)
-                throw $Error("max depth exceeded");
-            if (message.header != null && $Object.hasOwnProperty.call(message, "header"))
-                $root.etcdserverpb.ResponseHeader.encode(message.header, writer.uint32(/* id 1, wireType 2 =*/10).fork(), _depth + 1).ldelim();
-            if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
-                for (let i = 0; i < message.$unknowns.length; ++i)
-                    writer.raw(message.$unknowns[i]);
-            return writer;
-        };
-
-        /**
-         * Decodes an AuthDisableResponse message from the specified reader or buffer.
-         * @function decode
-         * @memberof etcdserverpb.AuthDisableResponse
-         * @static
-         * @param {$protobuf.Reader|Uint8Array} reader Reader or buffer to decode from
-         * @param {number} [length] Message length if known beforehand
-         * @returns {etcdserverpb.AuthDisableResponse & etcdserverpb.AuthDisableResponse.$Shape} AuthDisableResponse
-         * @throws {Error} If the payload is not a reader or valid buffer
-         * @throws {$protobuf.util.ProtocolError} If required fields are missing
-         */
-        AuthDisableResponse.decode = function (reader, length, _end, _depth, _target) {
-            if (!(reader instanceof $Reader))
-                reader = $Reader.create(reader);
-            if (_depth === $undefined)
-                _depth = 0;
-            if (_depth > $Reader.recursionLimit)
-                throw $Error("max depth exceeded");
-            let end, message, value;
-            if (length === $undefined)
-                end = reader.len;
-            else {
-                end = reader.pos + length;
-                if (end > reader.len)
-                    throw $RangeError("index out of range");
-                length = reader.len;
-                reader.len = end;
-            }
-            message = _target || new $root.etcdserverpb.AuthDisableResponse();
-            while (reader.pos < end) {
-                let start = reader.pos;
-                let tag = reader.tag();
-                if (tag === _end) {
-                    _end = $undefined;
-                    break;
-                }
-                let wireType = tag & 7;
-                switch (tag >>>= 3) {
-                case 1: {
-                        if (wireType !== 2)
-                            break;
-                        message.header = $root.etcdserverpb.ResponseHeader.decode(reader, reader.size(), $undefined, _depth + 1, message.header);
-                        continue;
-                    }
-                }
-                reader.skipType(wireType, _depth, tag);
-                if (!reader.discardUnknown) {
-                    $util.makeProp(message, "$unknowns", false);
-                    (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
-                }
-            }
-            if (length !== $undefined) {
-                if (reader.pos !== end)
-                    throw $RangeError("index out of range");
-                reader.len = length;
-            }
-            if (_end !== $undefined)
-                throw $Error("missing end group");
-            return message;
-        };
-
-        /**
-         * Gets the type url for AuthDisableResponse
-         * @function getTypeUrl
-         * @memberof etcdserverpb.AuthDisableResponse
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        AuthDisableResponse.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.AuthDisableResponse";
-        };
-
-        return AuthDisableResponse;
     })();
 
     etcdserverpb.UserAddOptions = (function() {
@@ -6640,20 +5630,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             if (_end !== $undefined)
                 throw $Error("missing end group");
             return message;
-        };
-
-        /**
-         * Gets the type url for UserAddOptions
-         * @function getTypeUrl
-         * @memberof etcdserverpb.UserAddOptions
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        UserAddOptions.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.UserAddOptions";
         };
 
         return UserAddOptions;
@@ -6849,20 +5825,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for AuthUserAddRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.AuthUserAddRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        AuthUserAddRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.AuthUserAddRequest";
-        };
-
         return AuthUserAddRequest;
     })();
 
@@ -7039,20 +6001,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for AuthUserChangePasswordRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.AuthUserChangePasswordRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        AuthUserChangePasswordRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.AuthUserChangePasswordRequest";
-        };
-
         return AuthUserChangePasswordRequest;
     })();
 
@@ -7187,20 +6135,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             if (_end !== $undefined)
                 throw $Error("missing end group");
             return message;
-        };
-
-        /**
-         * Gets the type url for AuthUserDeleteRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.AuthUserDeleteRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        AuthUserDeleteRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.AuthUserDeleteRequest";
         };
 
         return AuthUserDeleteRequest;
@@ -7359,20 +6293,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for AuthUserGrantRoleRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.AuthUserGrantRoleRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        AuthUserGrantRoleRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.AuthUserGrantRoleRequest";
-        };
-
         return AuthUserGrantRoleRequest;
     })();
 
@@ -7529,20 +6449,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for AuthUserRevokeRoleRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.AuthUserRevokeRoleRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        AuthUserRevokeRoleRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.AuthUserRevokeRoleRequest";
-        };
-
         return AuthUserRevokeRoleRequest;
     })();
 
@@ -7679,20 +6585,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for AuthRoleAddRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.AuthRoleAddRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        AuthRoleAddRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.AuthRoleAddRequest";
-        };
-
         return AuthRoleAddRequest;
     })();
 
@@ -7827,20 +6719,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             if (_end !== $undefined)
                 throw $Error("missing end group");
             return message;
-        };
-
-        /**
-         * Gets the type url for AuthRoleDeleteRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.AuthRoleDeleteRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        AuthRoleDeleteRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.AuthRoleDeleteRequest";
         };
 
         return AuthRoleDeleteRequest;
@@ -8020,20 +6898,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
         };
 
         /**
-         * Gets the type url for Permission
-         * @function getTypeUrl
-         * @memberof etcdserverpb.Permission
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        Permission.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.Permission";
-        };
-
-        /**
          * Type enum.
          * @name etcdserverpb.Permission.Type
          * @enum {number}
@@ -8200,20 +7064,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             if (_end !== $undefined)
                 throw $Error("missing end group");
             return message;
-        };
-
-        /**
-         * Gets the type url for AuthRoleGrantPermissionRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.AuthRoleGrantPermissionRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        AuthRoleGrantPermissionRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.AuthRoleGrantPermissionRequest";
         };
 
         return AuthRoleGrantPermissionRequest;
@@ -8392,20 +7242,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for AuthRoleRevokePermissionRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.AuthRoleRevokePermissionRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        AuthRoleRevokePermissionRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.AuthRoleRevokePermissionRequest";
-        };
-
         return AuthRoleRevokePermissionRequest;
     })();
 
@@ -8542,20 +7378,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for AuthUserGetRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.AuthUserGetRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        AuthUserGetRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.AuthUserGetRequest";
-        };
-
         return AuthUserGetRequest;
     })();
 
@@ -8690,20 +7512,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             if (_end !== $undefined)
                 throw $Error("missing end group");
             return message;
-        };
-
-        /**
-         * Gets the type url for AuthRoleGetRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.AuthRoleGetRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        AuthRoleGetRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.AuthRoleGetRequest";
         };
 
         return AuthRoleGetRequest;
@@ -8843,20 +7651,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for AuthNamesResponse
-         * @function getTypeUrl
-         * @memberof etcdserverpb.AuthNamesResponse
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        AuthNamesResponse.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.AuthNamesResponse";
-        };
-
         return AuthNamesResponse;
     })();
 
@@ -8994,20 +7788,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for AuthRoleGetResponse
-         * @function getTypeUrl
-         * @memberof etcdserverpb.AuthRoleGetResponse
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        AuthRoleGetResponse.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.AuthRoleGetResponse";
-        };
-
         return AuthRoleGetResponse;
     })();
 
@@ -9139,20 +7919,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             if (_end !== $undefined)
                 throw $Error("missing end group");
             return message;
-        };
-
-        /**
-         * Gets the type url for AuthChangeResponse
-         * @function getTypeUrl
-         * @memberof etcdserverpb.AuthChangeResponse
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        AuthChangeResponse.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.AuthChangeResponse";
         };
 
         return AuthChangeResponse;
@@ -9331,20 +8097,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for PutRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.PutRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        PutRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.PutRequest";
-        };
-
         return PutRequest;
     })();
 
@@ -9476,20 +8228,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             if (_end !== $undefined)
                 throw $Error("missing end group");
             return message;
-        };
-
-        /**
-         * Gets the type url for PutResponse
-         * @function getTypeUrl
-         * @memberof etcdserverpb.PutResponse
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        PutResponse.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.PutResponse";
         };
 
         return PutResponse;
@@ -9755,20 +8493,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
         };
 
         /**
-         * Gets the type url for WatchCreateRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.WatchCreateRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        WatchCreateRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.WatchCreateRequest";
-        };
-
-        /**
          * FilterType enum.
          * @name etcdserverpb.WatchCreateRequest.FilterType
          * @enum {number}
@@ -9893,20 +8617,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             if (_end !== $undefined)
                 throw $Error("missing end group");
             return message;
-        };
-
-        /**
-         * Gets the type url for WatchProgressRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.WatchProgressRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        WatchProgressRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.WatchProgressRequest";
         };
 
         return WatchProgressRequest;
@@ -10082,20 +8792,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for WatchRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.WatchRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        WatchRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.WatchRequest";
-        };
-
         return WatchRequest;
     })();
 
@@ -10264,20 +8960,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             if (_end !== $undefined)
                 throw $Error("missing end group");
             return message;
-        };
-
-        /**
-         * Gets the type url for Event
-         * @function getTypeUrl
-         * @memberof etcdserverpb.Event
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        Event.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.Event";
         };
 
         /**
@@ -10568,20 +9250,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for WatchResponse
-         * @function getTypeUrl
-         * @memberof etcdserverpb.WatchResponse
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        WatchResponse.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.WatchResponse";
-        };
-
         return WatchResponse;
     })();
 
@@ -10776,20 +9444,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             if (_end !== $undefined)
                 throw $Error("missing end group");
             return message;
-        };
-
-        /**
-         * Gets the type url for Compare
-         * @function getTypeUrl
-         * @memberof etcdserverpb.Compare
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        Compare.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.Compare";
         };
 
         /**
@@ -10995,20 +9649,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             return message;
         };
 
-        /**
-         * Gets the type url for RequestOp
-         * @function getTypeUrl
-         * @memberof etcdserverpb.RequestOp
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        RequestOp.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.RequestOp";
-        };
-
         return RequestOp;
     })();
 
@@ -11169,20 +9809,6 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             if (_end !== $undefined)
                 throw $Error("missing end group");
             return message;
-        };
-
-        /**
-         * Gets the type url for TxnRequest
-         * @function getTypeUrl
-         * @memberof etcdserverpb.TxnRequest
-         * @static
-         * @param {string} [prefix] Custom type url prefix, defaults to `"type.googleapis.com"`
-         * @returns {string} The type url
-         */
-        TxnRequest.getTypeUrl = function(prefix) {
-            if (prefix === $undefined)
-                prefix = "type.googleapis.com";
-            return prefix + "/etcdserverpb.TxnRequest";
         };
 
         return TxnRequest;
