@@ -41,10 +41,6 @@ export function promotionOf(staged: Staged): Promoted | undefined {
   return staged?.stage.kind === 'promoted' ? staged.stage : undefined;
 }
 
-export function rehearsalOf(staged: Staged): Rehearsing | undefined {
-  return isRehearsing(staged) ? staged.stage : undefined;
-}
-
 /** Returns the unfinished seeding, even if a forced promotion has interrupted it. */
 export function seedingOf(staged: Staged): Seeding | undefined {
   return staged?.stage.kind === 'seeding' ? staged.stage : promotionRecordOf(staged)?.interrupted;

@@ -6,7 +6,7 @@ import { resetCommand } from '../../src/cli/maintain/reset.ts';
 import { normalizeArgs } from '../../src/cli/options/normalize-args.ts';
 import { summaryOf } from '../../src/cli/setup/preflight.ts';
 import { loadConfig } from '../../src/config/load.ts';
-import { describeCount, describeProgress } from '../../src/contract/status/phase.ts';
+import { describeCount } from '../../src/contract/status/phase.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { CertificateFolder } from '../kit/certs.ts';
 import { countWords, MAX_WARNING_WORDS } from '../kit/words.ts';
@@ -51,7 +51,6 @@ test('the summary of preflight counts the findings, and names the first error', 
 test('progress beyond the estimated total is 100 %', () => {
   const counts = { index: 0, done: 450, total: 447, writes: 0, seconds: 0 };
   const progress = { step: 'loading', ...counts } as const;
-  expect(describeProgress(progress)).toBe('loading 450 of 450, 100.0 %');
   expect(describeCount(progress)).toBe('450 of 450 (100 %)');
 });
 

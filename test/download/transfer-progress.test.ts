@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { describeBytes, describeProgress } from '../../src/contract/status/phase.ts';
+import { describeBytes, describeCount } from '../../src/contract/status/phase.ts';
 import { TransferProgress } from '../../src/download/transfer-progress.ts';
 import { BootstrapProgress } from '../../src/mirror/pipeline/bootstrap-progress.ts';
 import { useFakeClock } from '../kit/clock.ts';
@@ -14,7 +14,7 @@ test('shows no remaining time while nothing arrives', () => {
   expect(describeBytes(progress.current)).toMatch(/ left$/);
   vi.advanceTimersByTime(6_000);
   progress.report(MIB, 4 * MIB);
-  expect(describeProgress(progress.current)).toBe('saving 1.0 MiB of 4.0 MiB (25 %), stalled');
+  expect(describeBytes(progress.current)).toBe('1.0 MiB of 4.0 MiB (25 %), stalled');
   progress.report(2 * MIB, 4 * MIB);
   expect(describeBytes(progress.current)).toMatch(/ left$/);
   progress.report(4 * MIB, 4 * MIB);
@@ -30,9 +30,7 @@ test('allows for pages that take long to arrive', () => {
   vi.advanceTimersByTime(20_000);
   expect(progress.isStalled).toBe(false);
   vi.advanceTimersByTime(11_000);
-  expect(describeProgress({ ...progress.current, step: 'reading' })).toBe(
-    'reading 100 of 400, 25.0 %, stalled',
-  );
+  expect(describeCount(progress.current)).toBe('100 of 400 (25 %), stalled');
 });
 
 test('a bootstrap step that has stalled shows no remaining time either', async () => {

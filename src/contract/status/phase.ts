@@ -41,21 +41,6 @@ export interface Progress {
   readonly stalled?: true;
 }
 
-/** Formats progress as "comparing 120000 of 1000000, 12.0 %, 24000/s, 37 s left, 300 writes". */
-export function describeProgress(progress: Progress): string {
-  const { step, done, writes, seconds, stalled } = progress;
-  const total = totalOf(progress);
-  if (step === 'saving') return `saving ${describeBytes(progress)}`;
-  const rate = seconds > 0 && !stalled ? done / seconds : 0;
-  const parts = [total > 0 ? `${step} ${done} of ${total}` : `${step} ${done}`];
-  if (total > 0) parts.push(`${((100 * done) / total).toFixed(1)} %`);
-  if (rate > 0) parts.push(`${Math.round(rate)}/s`);
-  if (rate > 0 && total > done) parts.push(`${Math.ceil((total - done) / rate)} s left`);
-  if (stalled) parts.push('stalled');
-  if (step === 'comparing' || writes > 0) parts.push(`${writes} writes`);
-  return parts.join(', ');
-}
-
 /** Formats the progress of a transfer as "12.0 MiB of 48.0 MiB (25 %), 2.0 MiB/s, 18.0 s left". */
 export function describeBytes(progress: Progress): string {
   return describeAmount(progress, formatBytes);

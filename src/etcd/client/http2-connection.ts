@@ -130,8 +130,8 @@ export class Http2Connection {
   }
 
   /** Closes the connection now, which fails the calls in flight. */
-  destroy(reason?: Error): void {
-    this.#session.destroy(reason);
+  destroy(): void {
+    this.#session.destroy();
     this.#destroyed.abort();
   }
 }

@@ -253,8 +253,8 @@ export class Contender<Data> {
    * @param silentMs time since the source's last message; undefined if there was none, or if there
    *   is no learner
    */
-  hasLostSource(silentMs: number | undefined, heartbeatMs = 0): boolean {
-    return hasLostSource(...this.#contact(silentMs, heartbeatMs));
+  hasLostSource(silentMs: number | undefined): boolean {
+    return hasLostSource(...this.#contact(silentMs));
   }
 
   #contact(silentMs: number | undefined, heartbeatMs = 0): [ContactTimes, intervalMs: number] {

@@ -112,10 +112,6 @@ export class MemberLink {
     return isOpen ? { url, preferredUrl } : undefined;
   }
 
-  get lastError(): string | undefined {
-    return this.#reader.lastError;
-  }
-
   start(): void {
     // The reader handles its own errors and runs until it is stopped.
     void this.#reader.run();

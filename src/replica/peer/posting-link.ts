@@ -46,10 +46,6 @@ export class PostingLink {
     return isOpen ? { url, preferredUrl } : undefined;
   }
 
-  get lastError(): string | undefined {
-    return this.#reader.lastError;
-  }
-
   start(): void {
     // The reader handles its own errors and runs until it is stopped.
     void this.#reader.run();

@@ -67,10 +67,6 @@ export class KeySnapshotWriter {
     return this.#rows;
   }
 
-  get bytes(): number {
-    return this.#bytes + this.#writer.length;
-  }
-
   /** @param row an encoded KeyValue */
   async add(row: Uint8Array, isPut = true): Promise<void> {
     this.#writer.bytesField(isPut ? 1 : 2, row);

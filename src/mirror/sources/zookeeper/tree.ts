@@ -142,10 +142,6 @@ export class DataTree {
     return slot !== NO_SLOT && this.#node(slot).readUInt32LE(CRC) === crcOf(path, data);
   }
 
-  *nodes(): Generator<TreeNode> {
-    for (const slot of this.#slots.values()) yield this.#read(slot);
-  }
-
   /**
    * Returns a node's pzxid, the last zxid that added or removed a child; undefined = the node does
    * not exist.
