@@ -35,6 +35,12 @@ export function refuse(code: ErrorCode, reason?: string, instead?: CommandForm[]
   return { code, reason, instead };
 }
 
+export const promotions = (cell: Cell) =>
+  ({ promote: cell, [FAIL_OVER]: cell, rehearse: cell }) as const;
+
+export const standbyOnly = (cell: Cell) =>
+  ({ [STANDBY_ONLY]: cell, [STANDBY_AS_IT_IS]: cell }) as const;
+
 /** `rehearse --end` shares the cells of `promote --undo`, but cannot take back a real promotion. */
 export const END_REHEARSAL = { 'promote --undo': 'rehearse --end' } as const;
 

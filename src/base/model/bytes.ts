@@ -68,6 +68,12 @@ export function fromByteString(text: ByteString): Buffer {
   return Buffer.from(text, 'latin1');
 }
 
+/** Returns the fields that name a key in JSON. `key` is for reading. It is inexact if the key is not UTF-8. */
+export function keyFields(key: ByteString): { key: string; key_base64: string } {
+  const bytes = fromByteString(key);
+  return { key: bytes.toString('utf8'), key_base64: bytes.toString('base64') };
+}
+
 /** Encodes text, such as an option value, as UTF-8 in a byte string. */
 export function utf8ToByteString(text: string): ByteString {
   return toByteString(Buffer.from(text, 'utf8'));

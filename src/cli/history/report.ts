@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
+import { fromByteString, keyFields } from '../../base/model/bytes.ts';
 import type { KeyRecord } from '../../base/model/changes.ts';
 import { required } from '../../base/util/required.ts';
 import { formatCountOf } from '../../base/util/units.ts';
@@ -70,12 +70,6 @@ export function describeUnsearched(
   if (start.revision <= 1 || !overlaps(revisions, { from: 2, to: start.revision })) return warnings;
   const reason = rowsUpTo === undefined ? '' : COMPACTED;
   return [`only the writes after revision ${start.revision} were searched${reason}`, ...warnings];
-}
-
-/** `key` is for reading. It is inexact if the key is not UTF-8. */
-export function keyFields(key: ByteString): { key: string; key_base64: string } {
-  const bytes = fromByteString(key);
-  return { key: bytes.toString('utf8'), key_base64: bytes.toString('base64') };
 }
 
 export function timeFields(arrival: TimeMark | undefined): { time?: string; late?: boolean } {

@@ -1,4 +1,4 @@
-import type { ByteString } from '../../base/model/bytes.ts';
+import { type ByteString, keyFields } from '../../base/model/bytes.ts';
 import { printable } from '../../base/util/printable.ts';
 import { formatCount, formatCountOf } from '../../base/util/units.ts';
 import { isActive } from '../../checkpoint/upstream.ts';
@@ -11,7 +11,6 @@ import { quoteReadable, readableJson } from '../terminal/readable.ts';
 import { runnable } from '../terminal/runnable.ts';
 import { describeUncertainty } from './input.ts';
 import type { Origin } from './origin.ts';
-import { keyFields } from './report.ts';
 import { type Coverage, describeOmissions, describeShortfalls } from './undo-coverage.ts';
 
 /** What an undo does, wherever its plan comes from. */

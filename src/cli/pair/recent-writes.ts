@@ -1,9 +1,9 @@
 import { SyncerError } from '../../base/errors/errors.ts';
-import { type ByteString, EMPTY_BYTES, fromByteString } from '../../base/model/bytes.ts';
+import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
 import type { KeyRecord } from '../../base/model/changes.ts';
 import { startTask } from '../../base/tasks.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { toBigInt, toNumber } from '../../etcd/client/int64.ts';
+import { keyRecordOf } from '../../etcd/client/read-key.ts';
 import { type Intervals, includes, selectsWrite } from '../../history/selection.ts';
 import { type KnownWrite, type PlanOptions, RevertPlan } from '../../history/undo/plan.ts';
 import { readHistory } from '../../old-source/read-history.ts';
@@ -106,12 +106,5 @@ async function readAt(
   revision: number,
 ): Promise<KeyRecord | undefined> {
   const [kv] = (await client.range({ key: fromByteString(key), revision })).kvs;
-  if (kv === undefined) return undefined;
-  return {
-    createRevision: toNumber(kv.create_revision),
-    modRevision: toNumber(kv.mod_revision),
-    version: toNumber(kv.version),
-    lease: toBigInt(kv.lease),
-    value: kv.value ?? EMPTY_BYTES,
-  };
+  return kv && keyRecordOf(kv);
 }

@@ -4,7 +4,8 @@ import type { KeyRecord } from '../../base/model/changes.ts';
 import { FROM_KEY, type KeyRange, successor } from '../../base/model/ranges.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
-import { toBigInt, toNumber } from '../../etcd/client/int64.ts';
+import { toNumber } from '../../etcd/client/int64.ts';
+import { keyRecordOf } from '../../etcd/client/read-key.ts';
 import { describeKeys } from '../../etcd/wire/describe.ts';
 
 /** One read of a comparison. Only `count` may cover several keys. */
@@ -58,14 +59,7 @@ export async function readKeysAt(
       const result = responses[i]?.response_range;
       if (!result) throw new Error('the response to a transaction lacks one of its results');
       const [kv] = result.kvs ?? [];
-      const record = kv && {
-        createRevision: toNumber(kv.create_revision),
-        modRevision: toNumber(kv.mod_revision),
-        version: toNumber(kv.version),
-        lease: toBigInt(kv.lease),
-        value: kv.value ?? EMPTY_BYTES,
-      };
-      return digestOf(read, toNumber(result.count), record);
+      return digestOf(read, toNumber(result.count), kv && keyRecordOf(kv));
     });
     return { revision: toNumber(header?.revision), digests };
   } catch (error) {

@@ -18,7 +18,22 @@ export interface SwitchoverStatus {
   readonly failback?: FailbackStatus;
 }
 
-export interface SwitchoverAttempt {
+/** What /status says about a switchover and a failback alike. */
+interface AttemptFields {
+  /** The cluster IDs of the source before and after the operation. */
+  readonly from: string;
+  readonly to: string;
+  /** ISO 8601. A failback keeps it across restarts. For a switchover, it is when this process started or resumed it. */
+  readonly started_at: string;
+  /** How long this process has been in this step; absent once it has an outcome. */
+  readonly step_seconds?: number;
+  /** Completes the sentence "waiting for ...". */
+  readonly waiting_for?: string;
+  /** Why it was rolled back. */
+  readonly error?: { readonly code: string; readonly message: string };
+}
+
+export interface SwitchoverAttempt extends AttemptFields {
   /** `claiming` is the point of no return. The last two values are outcomes. */
   readonly step:
     | 'adopting'
@@ -28,21 +43,10 @@ export interface SwitchoverAttempt {
     | 'rolling-back'
     | 'completed'
     | 'rolled-back';
-  /** The cluster IDs of the source before and after the switchover. */
-  readonly from: string;
-  readonly to: string;
-  /** When this process started or resumed it (ISO 8601). */
-  readonly started_at: string;
-  /** How long it has been in this step; absent once it has an outcome. */
-  readonly step_seconds?: number;
-  /** Completes the sentence "waiting for ...". */
-  readonly waiting_for?: string;
   /** Present at the end of `promoting`, once the new source accepts writes. */
   readonly writes_resumed?: true;
   /** How long it took; present once it has an outcome. */
   readonly seconds?: number;
-  /** Why it was rolled back. */
-  readonly error?: { readonly code: string; readonly message: string };
 }
 
 /** What becomes of the writes that reach the old source once it is a standby. */
@@ -76,7 +80,7 @@ interface CheckedCluster {
   readonly initial_cluster?: string;
 }
 
-export interface FailbackStatus {
+export interface FailbackStatus extends AttemptFields {
   /**
    * Only a replica adopts and fences, and only a mirror permits and reverses. `seeding` is the point of
    * no return. The last two values are outcomes.
@@ -91,15 +95,6 @@ export interface FailbackStatus {
     | 'rolling-back'
     | 'completed'
     | 'rolled-back';
-  /** The cluster IDs of the old source and of the promoted cluster. */
-  readonly from: string;
-  readonly to: string;
-  /** ISO 8601. It stays the same across restarts. */
-  readonly started_at: string;
-  /** How long this process has been in this step; absent once it has an outcome. */
-  readonly step_seconds?: number;
-  /** Completes the sentence "waiting for ...". */
-  readonly waiting_for?: string;
   /** Present after `saving`, unless another host has the save. */
   readonly saved?: SavedData | undefined;
   /** Why it is not known whether the data directory has an earlier process's save. */
@@ -112,8 +107,6 @@ export interface FailbackStatus {
   readonly absent_instances?: readonly string[];
   /** Present if the rollback has kept the virtual members of an interrupted switchover. */
   readonly fenced?: true;
-  /** Why it was rolled back. */
-  readonly error?: { readonly code: string; readonly message: string };
 }
 
 /** What a failback saved of the old source, before it overwrote it. */

@@ -1,9 +1,10 @@
 import {
   admitIn,
-  type Cell,
   IN_REHEARSAL,
-  type Row,
+  promotions,
   refuse,
+  type Row,
+  standbyOnly,
   type StepRows,
   WHILE_PROMOTING,
 } from '../../base/errors/state-table.ts';
@@ -31,10 +32,6 @@ type ReplicaOnly =
   | 'leave --release-standby';
 type State = Row<Exclude<CommandForm, ReplicaOnly>>;
 type RoleRow = Row<'promote' | typeof FAIL_OVER | 'rehearse' | 'check --repair'>;
-
-const promotions = (cell: Cell) => ({ promote: cell, [FAIL_OVER]: cell, rehearse: cell }) as const;
-
-const standbyOnly = (cell: Cell) => ({ [STANDBY_ONLY]: cell, [STANDBY_AS_IT_IS]: cell }) as const;
 
 /** The destination's data belongs to its clients. */
 const NO_OVERWRITE = {

@@ -70,17 +70,9 @@ export interface SourceConsumer extends SourceEvents {
 }
 
 /** The progress of a snapshot that is being read from the source. */
-export interface SnapshotReadProgress {
+export interface SnapshotReadProgress extends Omit<Progress, 'writes'> {
   /** `reading` counts keys, and `saving` counts the bytes of a database file. */
   readonly step: 'reading' | 'saving';
-  /** The index that the snapshot will have. */
-  readonly index: number;
-  readonly done: number;
-  /** 0 if not known yet. */
-  readonly total: number;
-  readonly seconds: number;
-  /** Present while nothing arrives. */
-  readonly stalled?: true;
 }
 
 /** The source position at which replication ended. */

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
+import { keyFields } from '../../base/model/bytes.ts';
 import type { WrittenByBoth } from '../../contract/status/switchover-status.ts';
 import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { DELETIONS_FILE, readDeletionLog } from '../deletions/deletion-log.ts';
@@ -44,15 +44,10 @@ export async function findWrittenByBoth(
   if (save.evidence !== undefined) await addLaterWrites(new Map(open), primary, earliest);
   const both = [...keys].filter(([, each]) => isWrittenByBoth(each, evidence));
   const listed = both.map(([key]) => key).filter(key => key.length <= MAX_LISTED_KEY_BYTES);
-  return { count: both.length, keys: listed.sort().slice(0, MAX_LISTED_KEYS).map(fieldsOf) };
+  return { count: both.length, keys: listed.sort().slice(0, MAX_LISTED_KEYS).map(keyFields) };
 }
 
 export function isWrittenByBoth(key: SavedKey, evidence: PrimaryEvidence): boolean {
   const existsAnywhere = key.saved !== undefined || key.live !== undefined;
   return key.hasClientWrite && existsAnywhere && verdictOf(key, evidence).is === 'written';
-}
-
-function fieldsOf(key: ByteString): WrittenByBoth['keys'][number] {
-  const bytes = fromByteString(key);
-  return { key: bytes.toString('utf8'), key_base64: bytes.toString('base64') };
 }

@@ -1,4 +1,4 @@
-import { formatCount } from '../../base/util/units.ts';
+import { formatCountOf } from '../../base/util/units.ts';
 import type { AdoptRequest } from '../../modes/commands.ts';
 
 /*
@@ -74,8 +74,8 @@ export function describeContents(contents: Contents): string | undefined {
   const { revision, leases, users, hasV2Keys } = contents;
   const parts = [
     revision > EMPTY_REVISION && `writes up to revision ${revision}`,
-    leases > 0 && counted(leases, 'lease'),
-    users > 0 && `${counted(users, 'user')} besides root and --dest-user`,
+    leases > 0 && formatCountOf(leases, 'lease'),
+    users > 0 && `${formatCountOf(users, 'user')} besides root and --dest-user`,
     hasV2Keys && 'keys in the v2 API',
   ];
   return parts.filter(Boolean).join(', ') || undefined;
@@ -136,7 +136,7 @@ export function findDataBlockers(
 /** An open watch would silently miss events if the revision falls. */
 export function findWatcherBlocker(watchers: number): string | undefined {
   if (watchers === 0) return undefined;
-  return `the destination has ${counted(watchers, 'watcher')}, and a watch would miss changes: stop its clients, and any etcd-syncer that writes to it`;
+  return `the destination has ${formatCountOf(watchers, 'watcher')}, and a watch would miss changes: stop its clients, and any etcd-syncer that writes to it`;
 }
 
 /** Once the roles are reversed, the data directory decides the direction, and swapped options cannot correct it. */
@@ -171,8 +171,4 @@ function overwriteBlockers(
       suspicion &&
       `the destination ${suspicion}: ${checkDirection(source)}, and add --force only if its data is not needed`,
   ].filter(text => typeof text === 'string');
-}
-
-function counted(count: number, noun: string): string {
-  return `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`;
 }

@@ -1,9 +1,10 @@
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import {
-  type Cell,
   IN_REHEARSAL,
-  type Row,
+  promotions,
   refuse,
+  type Row,
+  standbyOnly,
   type StepRows,
 } from '../../base/errors/state-table.ts';
 import {
@@ -33,10 +34,6 @@ export type StateName =
   | `switching: ${Steps<SwitchoverProgress['step']>}`
   | `failing-back: ${Steps<FailbackStep>}`
   | `adopting: ${AdoptionStep | 'rolling-back'}`;
-
-const promotions = (cell: Cell) => ({ promote: cell, [FAIL_OVER]: cell, rehearse: cell }) as const;
-
-const standbyOnly = (cell: Cell) => ({ [STANDBY_ONLY]: cell, [STANDBY_AS_IT_IS]: cell }) as const;
 
 /** The cluster with virtual members may be the primary. `leave` and `reset` are the way out if one is lost. */
 const dismantling = (code: ErrorCode, ...then: CommandForm[]) =>

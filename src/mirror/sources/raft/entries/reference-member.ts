@@ -1,11 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ObservedRecords } from '../../../../apply/resolve-ambiguity.ts';
 import { SyncerError } from '../../../../base/errors/errors.ts';
-import { type ByteString, EMPTY_BYTES } from '../../../../base/model/bytes.ts';
+import type { ByteString } from '../../../../base/model/bytes.ts';
 import type { KeyRecord } from '../../../../base/model/changes.ts';
 import type { EtcdClient } from '../../../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../../../etcd/client/grpc-errors.ts';
-import { toBigInt, toNumber } from '../../../../etcd/client/int64.ts';
+import { toNumber } from '../../../../etcd/client/int64.ts';
+import { keyRecordOf } from '../../../../etcd/client/read-key.ts';
 
 const POLL_MS = 20;
 /** How long to wait for a member that applies no entries. */
@@ -60,13 +61,6 @@ export class ReferenceMember {
       serializable: true,
     });
     const [kv] = kvs ?? [];
-    if (kv === undefined) return undefined;
-    return {
-      createRevision: toNumber(kv.create_revision),
-      modRevision: toNumber(kv.mod_revision),
-      version: toNumber(kv.version),
-      lease: toBigInt(kv.lease),
-      value: kv.value ?? EMPTY_BYTES,
-    };
+    return kv && keyRecordOf(kv);
   }
 }
