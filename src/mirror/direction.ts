@@ -1,7 +1,7 @@
 import { errorText, SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import { utf8ToByteString } from '../base/model/bytes.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
-import { pause } from '../base/util/pause.ts';
+import { pause, startInBackground } from '../base/util/pause.ts';
 import { retry } from '../base/util/retry.ts';
 import { FAILBACK_WRITER, isOpened, stageNameOf } from '../checkpoint/stage.ts';
 import type { Checkpoint } from '../checkpoint/types.ts';
@@ -126,14 +126,7 @@ export class Direction implements Disposable {
 
   /** While a failback may begin or be aborted, polls the clusters until the result is disposed of. */
   watch(hasPromoted: () => boolean): AsyncDisposable {
-    const stopped = new AbortController();
-    const polling = this.#poll(hasPromoted, stopped.signal);
-    return {
-      [Symbol.asyncDispose]: async () => {
-        stopped.abort();
-        await polling;
-      },
-    };
+    return startInBackground(signal => this.#poll(hasPromoted, signal));
   }
 
   /** Asks the clusters at once, if a change of direction may explain an error. */

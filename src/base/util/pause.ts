@@ -25,19 +25,24 @@ export async function repeat(
   }
 }
 
-/** Starts `repeat`. Disposing of the result aborts the signal, and waits for the current run. */
-export function startRepeating(
-  work: (signal: AbortSignal) => Promise<unknown>,
-  delayMs: number,
-): AsyncDisposable {
+/** Disposing of the result aborts the signal, and waits for `work` to end. */
+export function startInBackground(work: (signal: AbortSignal) => Promise<void>): AsyncDisposable {
   const stopped = new AbortController();
-  const running = repeat(() => work(stopped.signal), delayMs, stopped.signal);
+  const running = work(stopped.signal);
   return {
     [Symbol.asyncDispose]: async () => {
       stopped.abort();
       await running;
     },
   };
+}
+
+/** Starts `repeat`. Disposing of the result aborts the signal, and waits for the current run. */
+export function startRepeating(
+  work: (signal: AbortSignal) => Promise<unknown>,
+  delayMs: number,
+): AsyncDisposable {
+  return startInBackground(signal => repeat(() => work(signal), delayMs, signal));
 }
 
 /**

@@ -4,7 +4,7 @@ import { renewOnce } from '../../applications/inherited-leases/renewer.ts';
 import { toSyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, fromByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
-import { pause, withTimeout } from '../../base/util/pause.ts';
+import { pause, startInBackground, withTimeout } from '../../base/util/pause.ts';
 import { checkpointKey } from '../../checkpoint/checkpoint.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
@@ -49,14 +49,7 @@ export async function startRollCall(
 
 /** Answers the roll calls for this instance's source until the result is disposed of. */
 export function answerRollCalls(context: Context, sign: SignOfLife): AsyncDisposable {
-  const stopped = new AbortController();
-  const polling = poll(context, sign, stopped.signal);
-  return {
-    [Symbol.asyncDispose]: async () => {
-      stopped.abort();
-      await polling;
-    },
-  };
+  return startInBackground(signal => poll(context, sign, signal));
 }
 
 /** Failures are only logged, because replication reports the destination's faults. */
