@@ -27,7 +27,7 @@ import { listMembers } from '../learner/membership/source-members.ts';
 import { checkDestinationContents } from '../mirror/preflight/destination.ts';
 import { resolveAutoPrefixes } from '../mirror/sources/watch/auto-prefixes.ts';
 import { identifyEnsemble } from '../mirror/sources/zookeeper/open-zookeeper.ts';
-import { zookeeperPreflight } from '../mirror/sources/zookeeper/preflight.ts';
+import { zookeeperPreflight } from '../mirror/sources/zookeeper/ensemble-checks.ts';
 import { hasOtherTenants } from '../mirror/writer/auth/other-tenants.ts';
 import { measureWriteRate, type WriteRate } from '../preflight/write-rate.ts';
 import { EMPTY_REVISION } from '../replica/core/adoption-guards.ts';

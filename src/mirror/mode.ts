@@ -24,7 +24,7 @@ export const mirror: ModeDefinition = {
   validateFiles: (config, environment) => requireClientFiles('dest', config, environment),
 
   async *preflight(options) {
-    const { mirrorPreflight } = await import('./preflight/preflight.ts');
+    const { mirrorPreflight } = await import('./preflight/mirror-checks.ts');
     const config = await inCurrentDirection(options.config);
     yield* mirrorPreflight({ ...options, config }, await loadSource(config));
   },
@@ -49,7 +49,7 @@ export const mirror: ModeDefinition = {
   },
 
   async checkStandbyAccess(context) {
-    const { checkMirrorStandbyAccess } = await import('./promote/standby-only/preflight.ts');
+    const { checkMirrorStandbyAccess } = await import('./promote/standby-only/access-checks.ts');
     return await checkMirrorStandbyAccess(context);
   },
 

@@ -26,7 +26,7 @@ export const replica: ModeDefinition = {
   },
 
   async *preflight(options) {
-    const { replicaPreflight } = await import('./preflight.ts');
+    const { replicaPreflight } = await import('./replica-checks.ts');
     yield* replicaPreflight(options);
   },
 
@@ -66,7 +66,7 @@ export const replica: ModeDefinition = {
   },
 
   async checkStandbyAccess(context) {
-    const { checkReplicaStandbyAccess } = await import('./recovery/preflight.ts');
+    const { checkReplicaStandbyAccess } = await import('./recovery/access-checks.ts');
     return await checkReplicaStandbyAccess(context);
   },
 

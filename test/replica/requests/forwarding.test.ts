@@ -12,7 +12,7 @@ import type { SourceLink } from '../../../src/learner/node/source-link.ts';
 import { Proposals } from '../../../src/raft/proposals.ts';
 import { VirtualMemberRoutes } from '../../../src/replica/peer/routes.ts';
 import { Forwarder } from '../../../src/replica/requests/forwarder.ts';
-import { checkForwarding } from '../../../src/replica/requests/preflight.ts';
+import { checkForwarding } from '../../../src/replica/requests/forwarding-checks.ts';
 import { useFakeClock } from '../../kit/clock.ts';
 
 test('only an explicit false keeps forwarding off after a switchover', () => {

@@ -12,7 +12,7 @@ import {
 } from '../../../src/replica/core/adoption-guards.ts';
 import { chooseMoves } from '../../../src/replica/core/enrolment.ts';
 import { directedConfig } from '../../../src/replica/records/direction.ts';
-import { describeNetwork } from '../../../src/replica/setup/preflight.ts';
+import { describeNetwork } from '../../../src/replica/setup/adoption-checks.ts';
 
 const load = (flags: GivenFlags = {}) =>
   loadConfig({ mode: 'replica', listenPeerUrls: 'http://here:2390', ...flags }, {});

@@ -3,7 +3,7 @@ import {
   identifyRaftSource,
   requireKnownLearner,
 } from '../../../learner/membership/source-access.ts';
-import { raftPreflight } from '../../../learner/preflight/preflight.ts';
+import { raftPreflight } from '../../../learner/preflight/join-checks.ts';
 import type { Source } from '../../source/source.ts';
 import { RaftDriver } from './driver.ts';
 import { RaftOfflineSource } from './offline-source.ts';

@@ -8,7 +8,7 @@ import {
   verifyWatchedHistory,
   watchesSameKeys,
 } from './open-watch.ts';
-import { watchPreflight } from './preflight.ts';
+import { watchPreflight } from './watch-checks.ts';
 
 /*
  * --source=watch: follows an etcd cluster using only its client API. Read watch-source.ts first.

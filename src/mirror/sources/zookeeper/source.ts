@@ -4,7 +4,7 @@ import { checkWithEnsemble } from './check/ensemble-check.ts';
 import { openOfflineEnsemble } from './offline-source.ts';
 import { identifyEnsemble, openZooKeeper } from './open-zookeeper.ts';
 import { zookeeperProbes } from './path-probes.ts';
-import { isEnsembleAnswering, zookeeperPreflight } from './preflight.ts';
+import { isEnsembleAnswering, zookeeperPreflight } from './ensemble-checks.ts';
 import { verifyEnsembleHistory } from './verify-history.ts';
 
 /* --source=zookeeper: follows an ensemble as an observer, or as a client. Read zookeeper-source.ts first. */

@@ -19,7 +19,7 @@ import { standbyAdvertiseUrls } from '../config/own-urls.ts';
 import { knowsMember } from '../learner/membership/former-learner.ts';
 import { openSource, type SourceAccess } from '../learner/membership/source-access.ts';
 import { checkInbound } from '../learner/preflight/inbound.ts';
-import { raftPreflight } from '../learner/preflight/preflight.ts';
+import { raftPreflight } from '../learner/preflight/join-checks.ts';
 import { describeSource } from '../learner/preflight/source.ts';
 import { checkServerCertificates } from '../preflight/certificate-expiry.ts';
 import { checkClients } from '../preflight/clients.ts';
@@ -61,10 +61,10 @@ import {
   switchoverFile,
 } from './records/switchover-record.ts';
 import { collectResults } from './recovery/survey.ts';
-import { checkForwarding } from './requests/preflight.ts';
+import { checkForwarding } from './requests/forwarding-checks.ts';
 import { checkLimits } from './setup/check-limits.ts';
-import { checkAdoption, describeNetwork } from './setup/preflight.ts';
-import { checkSwitchoverOptions } from './switchover/preflight.ts';
+import { checkAdoption, describeNetwork } from './setup/adoption-checks.ts';
+import { checkSwitchoverOptions } from './switchover/option-checks.ts';
 
 /*
  * The preflight checks of replica mode: those of the host and the source, then the standby's
