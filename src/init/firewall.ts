@@ -7,7 +7,7 @@ import {
   switchoverAdvertiseUrls,
 } from '../config/own-urls.ts';
 import { urlOf } from '../etcd/client/endpoint-url.ts';
-import { addressesOf } from '../replica/setup/adoption-checks.ts';
+import { addressesOf } from '../replica/adopt/adoption-checks.ts';
 import { isSecure } from './endpoints.ts';
 import type { Cluster, CommonFacts, Facts } from './facts.ts';
 import { peerUrlsOf } from './plan.ts';

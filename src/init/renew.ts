@@ -11,7 +11,7 @@ import { syncDirectory } from '../base/util/files.ts';
 import type { Context } from '../config/context.ts';
 import { loadConfig } from '../config/load.ts';
 import { isGatewayFile } from '../config/systemd.ts';
-import { asStandby, locateCluster } from '../replica/recovery/read-pair.ts';
+import { asStandby, locateCluster } from '../replica/standby-only/read-pair.ts';
 import {
   credentialsFolder,
   findProblem,

@@ -1,6 +1,6 @@
 import type { Finding } from '../base/errors/finding.ts';
 import { DISK_SPACE_CHECK, HISTORY_CHECK } from '../preflight/sizing.ts';
-import { waitingForFirstWrite } from '../replica/setup/refusals.ts';
+import { waitingForFirstWrite } from '../replica/adopt/refusals.ts';
 
 /** The operator plans the disk by these, so --verbose shows them even if they pass. */
 const SIZING_CHECKS = [DISK_SPACE_CHECK, HISTORY_CHECK];

@@ -49,13 +49,13 @@ export const replica: ModeDefinition = {
   },
 
   async readPair(context, signal) {
-    const { readReplicaPair } = await import('./recovery/read-pair.ts');
+    const { readReplicaPair } = await import('./standby-only/read-pair.ts');
     return await readReplicaPair(context, signal);
   },
 
   async findStandby(context, isNamed) {
-    const { towardsReplicaStandby } = await import('./recovery/find-standby.ts');
-    const { asStandby } = await import('./recovery/read-pair.ts');
+    const { towardsReplicaStandby } = await import('./standby-only/find-standby.ts');
+    const { asStandby } = await import('./standby-only/read-pair.ts');
     if (!isNamed) return await towardsReplicaStandby(context, 'promotion');
     // Each cluster keeps its certificates, whichever flag names it.
     const { config } = context;
@@ -66,26 +66,26 @@ export const replica: ModeDefinition = {
   },
 
   async checkStandbyAccess(context) {
-    const { checkReplicaStandbyAccess } = await import('./recovery/access-checks.ts');
+    const { checkReplicaStandbyAccess } = await import('./standby-only/access-checks.ts');
     return await checkReplicaStandbyAccess(context);
   },
 
   promotion: {
     losslessAlternative: 'run `etcd-syncer switchover` instead',
     async fromStandby(context, request, options) {
-      const { ReplicaStandbyPromotion } = await import('./recovery/standby-promotion.ts');
+      const { ReplicaStandbyPromotion } = await import('./standby-only/standby-promotion.ts');
       return new ReplicaStandbyPromotion(context, request, options);
     },
   },
 
   async openStandby(context) {
-    const { openStandby } = await import('./membership/standby-client.ts');
+    const { openStandby } = await import('./observe/standby-client.ts');
     return await openStandby(context);
   },
 
   async openPair(context) {
     const { PairAccess } = await import('../clusters/primary/pair-access.ts');
-    const { openStandbyClient } = await import('./membership/standby-client.ts');
+    const { openStandbyClient } = await import('./observe/standby-client.ts');
     return new PairAccess(context, openStandbyClient);
   },
 
@@ -105,7 +105,7 @@ export const replica: ModeDefinition = {
   },
 
   async findActiveInstance(context) {
-    const { findLeadingInstance } = await import('./setup/leading-instance.ts');
+    const { findLeadingInstance } = await import('./adopt/leading-instance.ts');
     return await findLeadingInstance(context);
   },
 
@@ -138,17 +138,17 @@ export const replica: ModeDefinition = {
 
   commands: {
     async adopt(context, options) {
-      const { adoptDestination } = await import('./setup/adopt.ts');
+      const { adoptDestination } = await import('./adopt/adopt.ts');
       return await adoptDestination(context, options);
     },
 
     async release(context, confirm, signal) {
-      const { releaseSource } = await import('./recovery/release.ts');
+      const { releaseSource } = await import('./standby-only/release.ts');
       return await releaseSource(context, confirm, signal);
     },
 
     async 'leave --release-standby'(context, signal) {
-      const { releaseStandby } = await import('./setup/release-standby.ts');
+      const { releaseStandby } = await import('./adopt/release-standby.ts');
       return await releaseStandby(context, signal);
     },
 

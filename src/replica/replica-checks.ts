@@ -33,24 +33,24 @@ import { serversOfStandby } from '../server/status/probes/certificate-watch.ts';
 import { ReplacedLearners } from '../storage/data-dir/replaced-learners.ts';
 import { fetchMembers } from '../transport/discovery.ts';
 import type { PeerHttp } from '../transport/peer-http.ts';
-import { hasPublished } from './cluster/attributes.ts';
-import { learnerIn } from './cluster/learner-mark.ts';
-import { firstOwnMember, isOwn } from './cluster/own-members.ts';
-import { isBeingPromoted } from './cluster/promotion-mark.ts';
+import { hasPublished } from './member-lists/attributes.ts';
+import { learnerIn } from './member-lists/learner-mark.ts';
+import { firstOwnMember, isOwn } from './member-lists/own-members.ts';
+import { isBeingPromoted } from './member-lists/promotion-mark.ts';
 import {
   discoverStandby,
   isSeeded,
   requireDistinctIdSuffixes,
   requireMajority,
   type StandbyCluster,
-} from './cluster/standby-cluster.ts';
+} from './member-lists/standby-cluster.ts';
 import {
   findSeedingProblem,
   mayDiffer,
   requireCompatibleVersions,
   versionsOf,
-} from './cluster/versions.ts';
-import { withStandbyPeers } from './membership/locate-standby.ts';
+} from './member-lists/versions.ts';
+import { withStandbyPeers } from './observe/locate-standby.ts';
 import { checkListenUrls } from './peer/listen-check.ts';
 import { openPeerClient, standbyPeerSettings } from './peer/peer-client.ts';
 import { directedConfig, readKnownClusters, virtualFlagPrefix } from './records/direction.ts';
@@ -60,10 +60,10 @@ import {
   type SwitchoverRecord,
   switchoverFile,
 } from './records/switchover-record.ts';
-import { collectResults } from './recovery/survey.ts';
+import { collectResults } from './standby-only/survey.ts';
 import { checkForwarding } from './requests/forwarding-checks.ts';
-import { checkLimits } from './setup/check-limits.ts';
-import { checkAdoption, describeNetwork } from './setup/adoption-checks.ts';
+import { checkLimits } from './adopt/check-limits.ts';
+import { checkAdoption, describeNetwork } from './adopt/adoption-checks.ts';
 import { checkSwitchoverOptions } from './switchover/option-checks.ts';
 
 /*

@@ -21,14 +21,14 @@ import { UndoRequests } from './control/undo-requests.ts';
 import { type ProcessRole, roleOf } from './core/role.ts';
 import { FencedSourceProbe } from './failback/fenced-source-probe.ts';
 import { feedRoute } from './ha/feed.ts';
-import { LeaderProbe } from './membership/leader-probe.ts';
-import { openStandbyClient } from './membership/standby-client.ts';
+import { LeaderProbe } from './observe/leader-probe.ts';
+import { openStandbyClient } from './observe/standby-client.ts';
 import { withStoredDirection } from './records/direction.ts';
 import { readKnownPromotion } from './records/known-promotion.ts';
 import { baseRoute } from './rehearsal/base-route.ts';
 import type { ReplicaSession } from './session/session.ts';
 import { exportCounters } from './session/status.ts';
-import { enrolmentRoute } from './setup/enrolment.ts';
+import { enrolmentRoute } from './adopt/enrolment.ts';
 
 const WITHOUT_SOURCE: readonly ProcessRole[] = ['starting', 'joining', 'offline', 'passive'];
 const STANDBY_ON_ITS_OWN: readonly ProcessRole[] = ['rehearsing', 'promoted'];

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { isFault, isShownByInit } from '../../src/init/shown-findings.ts';
-import { waitingFor, waitingForFirstWrite } from '../../src/replica/setup/refusals.ts';
+import { waitingFor, waitingForFirstWrite } from '../../src/replica/adopt/refusals.ts';
 
 test.each([
   ['notice', 'source log', true],

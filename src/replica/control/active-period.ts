@@ -1,7 +1,7 @@
 import { needsNewLearner } from '../../base/errors/codes/learner.ts';
 import { toSyncerError } from '../../base/errors/errors.ts';
 import type { ModeContext } from '../../server/mode.ts';
-import { activeAmong, type InstanceInfo } from '../cluster/instance-info.ts';
+import { activeAmong, type InstanceInfo } from '../member-lists/instance-info.ts';
 import {
   type ActiveView,
   findReasonToStepDown,

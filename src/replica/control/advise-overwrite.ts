@@ -6,9 +6,9 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import { listMembers } from '../../learner/membership/source-members.ts';
-import { learnerIn } from '../cluster/learner-mark.ts';
-import { adviseFollowing } from '../cluster/standby-cluster.ts';
-import { listStandby } from '../membership/locate-standby.ts';
+import { learnerIn } from '../member-lists/learner-mark.ts';
+import { adviseFollowing } from '../member-lists/standby-cluster.ts';
+import { listStandby } from '../observe/locate-standby.ts';
 import { readRecordSummary } from '../records/leader-record.ts';
 import { isDestinationPrimary } from './find-reversal.ts';
 

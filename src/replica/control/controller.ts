@@ -43,7 +43,7 @@ import { urlsOf } from '../records/known-clusters.ts';
 import { dropPromotion } from '../records/leader-record.ts';
 import { erasePromotion } from '../rehearsal/ended-promotion.ts';
 import { ReplicaSession } from '../session/session.ts';
-import type { Enrolment } from '../setup/enrolment.ts';
+import type { Enrolment } from '../adopt/enrolment.ts';
 import type { InstanceSurvey } from '../switchover/plan.ts';
 import type { SwitchoverSync } from '../switchover/sync.ts';
 import { Direction } from './direction.ts';

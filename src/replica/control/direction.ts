@@ -12,10 +12,10 @@ import type { ModeContext } from '../../server/mode.ts';
 import { PromotedHint } from '../../server/promoted-hint.ts';
 import type { ModeStatus } from '../../server/status/build-status.ts';
 import { closeStorage, runThenClose } from '../../storage/data-dir/storage.ts';
-import { isReserved } from '../cluster/adoption-members.ts';
-import type { InstanceInfo } from '../cluster/instance-info.ts';
-import { isOwn } from '../cluster/own-members.ts';
-import type { StandbyCluster } from '../cluster/standby-cluster.ts';
+import { isReserved } from '../member-lists/adoption-members.ts';
+import type { InstanceInfo } from '../member-lists/instance-info.ts';
+import { isOwn } from '../member-lists/own-members.ts';
+import type { StandbyCluster } from '../member-lists/standby-cluster.ts';
 import {
   firstRole,
   isIdle,
@@ -41,8 +41,8 @@ import { Protection } from '../rehearsal/protection.ts';
 import { OPEN_GATE } from '../session/commit-gate.ts';
 import type { ReplicaSessionOptions } from '../session/session.ts';
 import { replicaStatus } from '../session/status.ts';
-import { whileLeading } from '../setup/former-standby.ts';
-import { Adoption } from '../setup/steps.ts';
+import { whileLeading } from '../adopt/former-standby.ts';
+import { Adoption } from '../adopt/steps.ts';
 import { findAdoption, resumed } from './find-adoption.ts';
 import { findFencedSource, isDestinationPrimary } from './find-reversal.ts';
 import { dropLostPromotion, findStandby, markPromotionAfterDivergence } from './find-standby.ts';

@@ -13,7 +13,7 @@ import { askPeers } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
 import { describeFailoverBlocker } from '../promote/failover-blocker.ts';
-import { collectResults } from '../recovery/survey.ts';
+import { collectResults } from '../standby-only/survey.ts';
 import type { Controller } from './controller.ts';
 import { PlanCache } from './plan-cache.ts';
 import type { UndoReadiness } from './undo-readiness.ts';

@@ -11,7 +11,7 @@ import type { MemberSize } from '../../old-source/watchers/rewrite-key.ts';
 import { roleOf } from '../core/role.ts';
 import { endsInSkippedRevisions } from '../failback/correct-watchers.ts';
 import { findStrayMembers } from '../failback/stray-members.ts';
-import { openStandbyClient } from '../membership/standby-client.ts';
+import { openStandbyClient } from '../observe/standby-client.ts';
 import { isMarkedPromoted } from '../records/end-markers.ts';
 import { readRecordedClusters, readRecordSummary } from '../records/leader-record.ts';
 import { readPromotionFacts } from '../records/promotion-facts.ts';

@@ -12,14 +12,14 @@ import {
   switchoverAdvertiseUrls,
 } from '../../config/own-urls.ts';
 import type { ClusterView } from '../../transport/discovery.ts';
-import { belongsTo, reservationIn } from '../cluster/adoption-members.ts';
-import { hasPublished } from '../cluster/attributes.ts';
-import { fetchInstance } from '../cluster/instance-info.ts';
-import { learnerIn } from '../cluster/learner-mark.ts';
-import { isOwn } from '../cluster/own-members.ts';
+import { belongsTo, reservationIn } from '../member-lists/adoption-members.ts';
+import { hasPublished } from '../member-lists/attributes.ts';
+import { fetchInstance } from '../member-lists/instance-info.ts';
+import { learnerIn } from '../member-lists/learner-mark.ts';
+import { isOwn } from '../member-lists/own-members.ts';
 import { findStrayMembers } from '../failback/stray-members.ts';
-import { listStandby } from '../membership/locate-standby.ts';
-import { openStandby } from '../membership/standby-client.ts';
+import { listStandby } from '../observe/locate-standby.ts';
+import { openStandby } from '../observe/standby-client.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
 import { openPeerClient } from '../peer/peer-client.ts';
 import { withSourceAsStandby } from '../records/direction.ts';
@@ -30,9 +30,9 @@ import {
   RECOVERED_TERM_LIMIT,
   type SwitchoverPlan,
 } from '../records/switchover-record.ts';
-import { sourceIn } from '../recovery/members.ts';
-import { findPromotion, readView } from '../recovery/promotion-key.ts';
-import { collectResults } from '../recovery/survey.ts';
+import { sourceIn } from '../standby-only/members.ts';
+import { findPromotion, readView } from '../standby-only/promotion-key.ts';
+import { collectResults } from '../standby-only/survey.ts';
 
 /*
  * Recovers the direction of a pair whose data directories were lost while its roles were reversed.

@@ -9,15 +9,15 @@ import { refuseLostPromotion } from '../../contract/promotion/lost-promotion.ts'
 import { removeLearner, removeStoredLearner } from '../../learner/membership/remove-learner.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import { PeerHttp } from '../../transport/peer-http.ts';
-import { makePromotionDurable } from '../adoption/adopter.ts';
-import { isReserved } from '../cluster/adoption-members.ts';
-import { hasPublished } from '../cluster/attributes.ts';
+import { makePromotionDurable } from '../virtual-members/adopter.ts';
+import { isReserved } from '../member-lists/adoption-members.ts';
+import { hasPublished } from '../member-lists/attributes.ts';
 import {
   hasPromotionMark,
   promotedElsewhere,
   standbyOnlyMarkIn,
-} from '../cluster/promotion-mark.ts';
-import { hasRemoved } from '../cluster/removals.ts';
+} from '../member-lists/promotion-mark.ts';
+import { hasRemoved } from '../member-lists/removals.ts';
 import {
   byAgreement,
   discoverStandby,
@@ -25,14 +25,14 @@ import {
   isSeeded,
   requireMajority,
   type StandbyCluster,
-} from '../cluster/standby-cluster.ts';
+} from '../member-lists/standby-cluster.ts';
 import { alreadyPromoted } from '../core/admission.ts';
 import {
   findIndependentMembers,
   isStandbyReplaced,
   type KnownStandby,
-} from '../membership/replaced-standby.ts';
-import { CONFIRM_MS, FAST_POLL_MS, independent } from '../membership/standby-members.ts';
+} from '../observe/replaced-standby.ts';
+import { CONFIRM_MS, FAST_POLL_MS, independent } from '../observe/standby-members.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
 import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
 import { isMarkedPromoted, markStandbyPromoted } from '../records/end-markers.ts';
@@ -41,8 +41,8 @@ import {
   readRecordedClusters,
   readRecordSummary,
 } from '../records/leader-record.ts';
-import { importPromotionKey } from '../recovery/promotion-key.ts';
-import { collectResults } from '../recovery/survey.ts';
+import { importPromotionKey } from '../standby-only/promotion-key.ts';
+import { collectResults } from '../standby-only/survey.ts';
 
 const MAX_DELAY_MS = 2_000;
 

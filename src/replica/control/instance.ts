@@ -1,7 +1,7 @@
 import type { SourceAccess } from '../../learner/membership/source-access.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
-import type { InstanceInfo } from '../cluster/instance-info.ts';
-import type { StandbyCluster } from '../cluster/standby-cluster.ts';
+import type { InstanceInfo } from '../member-lists/instance-info.ts';
+import type { StandbyCluster } from '../member-lists/standby-cluster.ts';
 import type { LeadingRole, Outcome, ProcessEvent, State } from '../core/role.ts';
 import type { Feed } from '../ha/feed.ts';
 import type { TakeoverLink } from '../ha/takeover-link.ts';

@@ -12,13 +12,13 @@ import type { ModeContext } from '../../server/mode.ts';
 import { TAKEOVER_GRACE_MS } from '../../server/takeover-grace.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
-import { activeAmong, campaignDelayMs, type InstanceInfo } from '../cluster/instance-info.ts';
-import { isBeingPromoted, isUnmarked, promotedElsewhere } from '../cluster/promotion-mark.ts';
+import { activeAmong, campaignDelayMs, type InstanceInfo } from '../member-lists/instance-info.ts';
+import { isBeingPromoted, isUnmarked, promotedElsewhere } from '../member-lists/promotion-mark.ts';
 import {
   discoverStandby,
   isSameMembership,
   type StandbyCluster,
-} from '../cluster/standby-cluster.ts';
+} from '../member-lists/standby-cluster.ts';
 import { notActive } from '../core/admission.ts';
 import {
   type CampaignFacts,

@@ -9,7 +9,7 @@ import { switchoverAdvertiseUrls } from '../../config/own-urls.ts';
 import type { MemberLists } from '../../contract/status/member-list.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { ProcessEvent, State, SwitchoverState } from '../core/role.ts';
-import { ClusterObserver, type ObserverHost } from '../membership/cluster-observer.ts';
+import { ClusterObserver, type ObserverHost } from '../observe/cluster-observer.ts';
 import type { OperationHost } from '../operation/host.ts';
 import { virtualFlagPrefix } from '../records/direction.ts';
 import { DirectionStore } from '../records/direction-store.ts';

@@ -11,9 +11,9 @@ import {
 } from '../../learner/membership/remove-learner.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { Identity } from '../../storage/data-dir/identity.ts';
-import type { StandbyCluster } from '../cluster/standby-cluster.ts';
+import type { StandbyCluster } from '../member-lists/standby-cluster.ts';
 import type { LeadingRole, Outcome } from '../core/role.ts';
-import { FAST_POLL_MS } from '../membership/standby-members.ts';
+import { FAST_POLL_MS } from '../observe/standby-members.ts';
 import { checkListenUrls } from '../peer/listen-check.ts';
 import type { RecordSummary } from '../records/leader-record.ts';
 import { findStandby } from './find-standby.ts';

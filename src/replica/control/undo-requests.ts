@@ -15,7 +15,7 @@ import type { ModeContext } from '../../server/mode.ts';
 import { OUTDATED_ACTION } from '../../server/status/verdict/outdated-verdict.ts';
 import { requireRoomForRecords } from '../../storage/data-dir/write-check.ts';
 import { formatId } from '../../transport/peer-http.ts';
-import { openStandbyClient } from '../membership/standby-client.ts';
+import { openStandbyClient } from '../observe/standby-client.ts';
 import { readEndReason } from '../records/end-markers.ts';
 import { endReasonOf, type PromotionToUndo } from '../records/undo-record.ts';
 import { readPromotion } from '../rehearsal/ended-promotion.ts';

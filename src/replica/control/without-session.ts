@@ -5,7 +5,7 @@ import {
   type FailoverStatus,
   undecided,
 } from '../../contract/status/failover-status.ts';
-import { promotedElsewhere } from '../cluster/promotion-mark.ts';
+import { promotedElsewhere } from '../member-lists/promotion-mark.ts';
 import { type CampaignBlocker, findCampaignBlocker } from '../core/role.ts';
 import { describeFailoverBlocker } from '../promote/failover-blocker.ts';
 import type { Direction } from './direction.ts';

@@ -400,7 +400,7 @@ export function isDeposedBy(code: ErrorCode): boolean {
  * be dropped: another instance may have continued to replicate since, and the standby would become
  * writable next to a live source.
  *
- * @param isMarked true if the promotion's mark is committed (../cluster/promotion-mark.ts)
+ * @param isMarked true if the promotion's mark is committed (../member-lists/promotion-mark.ts)
  */
 export function isPromotionOvertaken(view: ActiveView, isMarked: boolean): boolean {
   const { role, leadership, sinceElectedMs } = view;

@@ -49,7 +49,7 @@ export function wasLedSince(knownTerm: number, term: number): boolean {
 
 /**
  * Returns the term in which a real member may copy its log to the others, after etcd-syncer has led
- * in `term` (../recovery/take-lead.ts). Nothing is ever committed in such a term.
+ * in `term` (../standby-only/take-lead.ts). Nothing is ever committed in such a term.
  */
 export function copyTermAfter(term: number): number {
   return lastTermOf(term) + 1 + COPY_NUMBER;

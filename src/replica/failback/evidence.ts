@@ -32,7 +32,7 @@ import {
   readRecordSummary,
 } from '../records/leader-record.ts';
 import type { SwitchoverPlan } from '../records/switchover-record.ts';
-import { importPromotionKey } from '../recovery/promotion-key.ts';
+import { importPromotionKey } from '../standby-only/promotion-key.ts';
 import { OVERWRITE_ANYWAY } from './promoted.ts';
 
 const KEEP_OLD_PRIMARY =

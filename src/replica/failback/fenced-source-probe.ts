@@ -1,7 +1,7 @@
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { startRepeating } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
-import { learnerIn } from '../cluster/learner-mark.ts';
+import { learnerIn } from '../member-lists/learner-mark.ts';
 import { withSourceAsStandby } from '../records/direction.ts';
 import { urlsOf } from '../records/known-clusters.ts';
 import { findStrayMembers, type StrayMembers } from './stray-members.ts';

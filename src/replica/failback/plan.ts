@@ -12,7 +12,7 @@ import { checkOldHistory } from '../../old-source/rebuilt.ts';
 import { type ClusterView, discover } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import type { PeerServer } from '../../transport/server.ts';
-import { requireDistinctIdSuffixes } from '../cluster/standby-cluster.ts';
+import { requireDistinctIdSuffixes } from '../member-lists/standby-cluster.ts';
 import { failbackRefused } from '../core/admission.ts';
 import { termLimitAfter } from '../core/claim.ts';
 import { openPeerClient, sourcePeerSettings, standbyPeerSettings } from '../peer/peer-client.ts';
@@ -25,7 +25,7 @@ import {
   type SwitchoverPlan,
   switchoverFile,
 } from '../records/switchover-record.ts';
-import { importPromotionKey } from '../recovery/promotion-key.ts';
+import { importPromotionKey } from '../standby-only/promotion-key.ts';
 import { virtualPortProblem } from '../switchover/connections.ts';
 import { warnOfExtraAccess, withExtraAccess } from '../switchover/credentials.ts';
 import {

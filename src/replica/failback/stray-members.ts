@@ -2,11 +2,11 @@ import { errorText } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Context } from '../../config/context.ts';
 import type { ClusterView } from '../../transport/discovery.ts';
-import { listStandby } from '../membership/locate-standby.ts';
+import { listStandby } from '../observe/locate-standby.ts';
 import { withSourceAsStandby } from '../records/direction.ts';
 import { urlsOf } from '../records/known-clusters.ts';
-import { type Voters, votersIn } from '../recovery/members.ts';
-import { releaseSource } from '../recovery/release.ts';
+import { type Voters, votersIn } from '../standby-only/members.ts';
+import { releaseSource } from '../standby-only/release.ts';
 
 /*
  * A failback or a switchover that was lost with its data directory leaves virtual members in the old

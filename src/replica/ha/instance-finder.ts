@@ -3,7 +3,7 @@ import type { Logger } from '../../base/logger.ts';
 import type { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import type { LearnerUrls } from '../../storage/data-dir/learner-urls.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
-import { fetchInstance, type InstanceInfo } from '../cluster/instance-info.ts';
+import { fetchInstance, type InstanceInfo } from '../member-lists/instance-info.ts';
 
 /** An instance closes its ports for a moment whenever a member's URL changes. */
 const LOST_MS = 10_000;

@@ -1,8 +1,8 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { RunContext } from '../../config/context.ts';
 import { type Message, MessageType } from '../../etcd/wire/types.ts';
-import { ledBy } from '../cluster/own-members.ts';
-import { keepsConnections, type StandbyCluster } from '../cluster/standby-cluster.ts';
+import { ledBy } from '../member-lists/own-members.ts';
+import { keepsConnections, type StandbyCluster } from '../member-lists/standby-cluster.ts';
 import { HeldRequests } from '../core/held-requests.ts';
 import { Takeover } from '../core/takeover.ts';
 import { MemberLink } from '../peer/member-link.ts';

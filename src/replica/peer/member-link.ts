@@ -14,7 +14,7 @@ import type {
   TransportIdentity,
   TransportStats,
 } from '../../transport/types.ts';
-import { isOwn } from '../cluster/own-members.ts';
+import { isOwn } from '../member-lists/own-members.ts';
 import { LeaderPoster } from './leader-poster.ts';
 
 /**

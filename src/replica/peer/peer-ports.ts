@@ -5,7 +5,7 @@ import type { Entry, Message } from '../../etcd/wire/types.ts';
 import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
 import { formatId, type PeerHttp, peerUrl } from '../../transport/peer-http.ts';
 import { postMessage, proposalTo } from '../../transport/post-message.ts';
-import { hasRemoved, probeStream } from '../cluster/removals.ts';
+import { hasRemoved, probeStream } from '../member-lists/removals.ts';
 import { requestHash } from './hash-request.ts';
 
 /**

@@ -10,7 +10,7 @@ import type { Message } from '../../etcd/wire/types.ts';
 import { MessageReceiver } from '../../transport/message-receiver.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import type { StreamKind } from '../../transport/types.ts';
-import { INSTANCE_PATH, type InstanceInfo } from '../cluster/instance-info.ts';
+import { INSTANCE_PATH, type InstanceInfo } from '../member-lists/instance-info.ts';
 
 const STREAM_PATH = /^\/raft\/stream\/(msgapp|message)\/([0-9a-f]{1,16})$/;
 const PROMOTE_PATH = /^\/members\/promote\/(\d{1,20})$/;

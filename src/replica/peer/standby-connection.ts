@@ -1,7 +1,7 @@
 import type { RunContext } from '../../config/context.ts';
 import { standbyAdvertiseUrls, switchoverAdvertiseUrls } from '../../config/own-urls.ts';
 import type { Message } from '../../etcd/wire/types.ts';
-import { isOwn } from '../cluster/own-members.ts';
+import { isOwn } from '../member-lists/own-members.ts';
 import { StandbyLink, type StandbyLinkEvents, type StandbyLinkOptions } from './standby-link.ts';
 
 export interface StandbyConnectionOptions

@@ -13,7 +13,7 @@ import { ServedStream } from '../../transport/served-stream.ts';
 import { PeerServer } from '../../transport/server.ts';
 import { newTransportStats } from '../../transport/types.ts';
 import { VersionCache } from '../../transport/version-cache.ts';
-import { type StandbyCluster, serversOf } from '../cluster/standby-cluster.ts';
+import { type StandbyCluster, serversOf } from '../member-lists/standby-cluster.ts';
 import { MemberLink } from './member-link.ts';
 import { PostingLink } from './posting-link.ts';
 import { VirtualMemberRoutes, type VirtualMemberRoutesOptions } from './routes.ts';

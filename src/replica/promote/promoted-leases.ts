@@ -10,7 +10,7 @@ import type { Context } from '../../config/context.ts';
 import type { PromotionStatus } from '../../contract/promotion/types.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { leaseIds } from '../../etcd/client/leases.ts';
-import { type DestinationAccess, openVerifiedStandby } from '../membership/standby-client.ts';
+import { type DestinationAccess, openVerifiedStandby } from '../observe/standby-client.ts';
 
 const POLL_MS = 50;
 const RETRY_MS = 250;

@@ -7,7 +7,7 @@ import type { Context } from '../../config/context.ts';
 import type { PromotionIssue } from '../../contract/promotion/issues.ts';
 import { CONFIRM_CLEANUP } from '../../contract/status/cleanup-status.ts';
 import { leaseIds } from '../../etcd/client/leases.ts';
-import { MemberClients } from '../adoption/member-clients.ts';
+import { MemberClients } from '../virtual-members/member-clients.ts';
 import { EXTENDED_TTL_SECONDS } from '../core/extend-leases.ts';
 import type { ReplicaSession } from '../session/session.ts';
 import { countLastingWatchers } from './lasting-watchers.ts';

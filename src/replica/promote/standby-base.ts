@@ -8,7 +8,7 @@ import { stageSnapshot, type VerifiedSnapshot } from '../../download/verified-sn
 import { isComputed } from '../../history/replay/carried.ts';
 import { openIntactBase } from '../../history/store/base-crc.ts';
 import { RECEIVING_PREFIX } from '../../storage/snapshot/pending-snapshots.ts';
-import { oldestMinorVersion } from '../cluster/versions.ts';
+import { oldestMinorVersion } from '../member-lists/versions.ts';
 import { awaitServing } from '../peer/catching-up.ts';
 import { type ClientPort, ClientPorts, tryEachPort } from '../peer/client-ports.ts';
 import { relabel } from '../seeding/relabel.ts';

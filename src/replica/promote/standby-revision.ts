@@ -6,7 +6,7 @@ import { pause } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
 import { REVISION_METRIC } from '../../etcd/client/catch-up.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
-import { numberedMark } from '../cluster/promotion-mark.ts';
+import { numberedMark } from '../member-lists/promotion-mark.ts';
 import { encodeName } from '../core/claim.ts';
 import { readMetricAfter } from '../peer/applied-metrics.ts';
 import { ClientPorts, type ClientPortsOptions } from '../peer/client-ports.ts';

@@ -3,7 +3,7 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { Alignment, AlignOptions } from '../../check/pair.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
-import { followedSources } from '../cluster/standby-cluster.ts';
+import { followedSources } from '../member-lists/standby-cluster.ts';
 
 /**
  * Chooses the revisions at which the `check` command compares source and standby in replica mode.

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { HEX_ID, NATURAL } from '../../base/util/stored-json.ts';
 import { AtomicFile, jsonFormat } from '../../storage/data-dir/atomic-file.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
-import type { StandbyCluster } from '../cluster/standby-cluster.ts';
+import type { StandbyCluster } from '../member-lists/standby-cluster.ts';
 import { ADOPTION_STEPS, type AdoptionStep } from '../core/steps.ts';
 import { MEMBER } from './undo-record.ts';
 
@@ -17,7 +17,7 @@ const KINDS = [
   'reseed',
 ] as const;
 
-/** An unfinished adoption (../setup/steps.ts), which can be resumed while the cluster has no leader. */
+/** An unfinished adoption (../adopt/steps.ts), which can be resumed while the cluster has no leader. */
 export interface AdoptionRecord {
   readonly kind: (typeof KINDS)[number];
   readonly sourceId: bigint;

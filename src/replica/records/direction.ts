@@ -6,7 +6,7 @@ import type { Config } from '../../config/options.ts';
 import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
 import { isWildcard } from '../../config/values.ts';
 import { swapVirtualUrls, type VirtualUrls } from '../../config/virtual-urls.ts';
-import { hasPublished } from '../cluster/attributes.ts';
+import { hasPublished } from '../member-lists/attributes.ts';
 import {
   currentEndpoints,
   currentPeerUrls,

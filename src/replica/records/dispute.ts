@@ -1,6 +1,6 @@
 import type { Member } from '../../base/model/changes.ts';
 import { isVirtual } from '../../base/model/virtual-members.ts';
-import { hasPublished } from '../cluster/attributes.ts';
+import { hasPublished } from '../member-lists/attributes.ts';
 import type { ListName } from './known-clusters.ts';
 import { isSamePlan, RECOVERED_TERM_LIMIT, type SwitchoverRecord } from './switchover-record.ts';
 

@@ -1,13 +1,13 @@
 import * as z from 'zod';
 import { decodeJson, HEX_ID, hexIds, NATURAL } from '../../base/util/stored-json.ts';
 import type { Config } from '../../config/options.ts';
-import { URL_TEXT } from '../cluster/instance-info.ts';
+import { URL_TEXT } from '../member-lists/instance-info.ts';
 import type { Promoted, Rehearsing } from '../core/end-reason.ts';
 import { EARLIER_UNDOS } from './undo-record.ts';
 
 /*
  * The format of the key that `promote --standby-only` leaves in the promoted cluster
- * (../recovery/promotion-key.ts). A rehearsal writes it too, so that this command recognizes its data.
+ * (../standby-only/promotion-key.ts). A rehearsal writes it too, so that this command recognizes its data.
  */
 
 const FORMAT = 1;

@@ -6,7 +6,7 @@ import type { SavedData, SwitchoverCheck } from '../../contract/status/switchove
 import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { formatId } from '../../transport/peer-http.ts';
-import { initialCluster } from '../cluster/standby-cluster.ts';
+import { initialCluster } from '../member-lists/standby-cluster.ts';
 import { FAILBACK_STEPS, type FailbackStep } from '../core/steps.ts';
 import type { Cut, SwitchoverProgress } from '../core/switchover.ts';
 import { STORED_GRACE, type StoredGrace } from './promotion-facts.ts';

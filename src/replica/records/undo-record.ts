@@ -32,7 +32,7 @@ const PROMOTION = z.object({
   virtualUrls: z.array(z.array(z.string()).readonly()).readonly(),
   /** The term of the promotion's last entry. The standby's own leaders stay just above it. */
   term: NATURAL,
-  /** A virtual member that the promotion removed: see ../adoption/removed-ids.ts. */
+  /** A virtual member that the promotion removed: see ../virtual-members/removed-ids.ts. */
   removedId: HEX_ID.optional(),
   /** Later revisions of the standby are its clients' writes. */
   openRevision: NATURAL,

@@ -20,10 +20,10 @@ import {
   type MemberIdState,
   memberIdStateAt,
   sealOf,
-} from '../adoption/removed-ids.ts';
-import { hasPublished } from '../cluster/attributes.ts';
-import { isOwn } from '../cluster/own-members.ts';
-import { isOwnLearner } from '../cluster/standby-cluster.ts';
+} from '../virtual-members/removed-ids.ts';
+import { hasPublished } from '../member-lists/attributes.ts';
+import { isOwn } from '../member-lists/own-members.ts';
+import { isOwnLearner } from '../member-lists/standby-cluster.ts';
 import { quorumOf } from '../core/adoption.ts';
 import { type EndReason, isSameEndReason } from '../core/end-reason.ts';
 import { wasLedSince } from '../core/terms.ts';

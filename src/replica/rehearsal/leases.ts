@@ -14,7 +14,7 @@ import { leaseIds, leaseTimes } from '../../etcd/client/leases.ts';
 import type { SourceAccess } from '../../learner/membership/source-access.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import { EXTENDED_TTL_SECONDS } from '../core/extend-leases.ts';
-import { openVerifiedStandby } from '../membership/standby-client.ts';
+import { openVerifiedStandby } from '../observe/standby-client.ts';
 import { readGrantedLeases } from '../promote/granted-leases.ts';
 import { promotionKeyOf, tryDecodePromotionKey } from '../records/promotion-key.ts';
 import type { UndoRecord } from '../records/undo-record.ts';

@@ -8,15 +8,15 @@ import type { Context } from '../../config/context.ts';
 import { EntryType } from '../../etcd/wire/types.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
 import { formatId } from '../../transport/peer-http.ts';
-import { Adopter } from '../adoption/adopter.ts';
-import { hasPublished } from '../cluster/attributes.ts';
+import { Adopter } from '../virtual-members/adopter.ts';
+import { hasPublished } from '../member-lists/attributes.ts';
 import { quorumOf } from '../core/adoption.ts';
 import { encodeRemoval } from '../core/leadership-transfer.ts';
-import { listStandby } from '../membership/locate-standby.ts';
+import { listStandby } from '../observe/locate-standby.ts';
 import type { PeerPorts } from '../peer/peer-ports.ts';
 import { isListed } from '../records/known-clusters.ts';
 import type { PendingUndo } from '../records/undo-record.ts';
-import { namesOf } from '../recovery/members.ts';
+import { namesOf } from '../standby-only/members.ts';
 
 /*
  * The standby's members, which a test may have changed. A voter that has started stays, because it may

@@ -23,9 +23,9 @@ import { saveWarnings } from '../../old-source/save-rehearsal.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import { discover, STRAGGLER_MS } from '../../transport/discovery.ts';
 import { formatId } from '../../transport/peer-http.ts';
-import { MemberClients } from '../adoption/member-clients.ts';
-import { isOwn } from '../cluster/own-members.ts';
-import { undoName } from '../cluster/undo-mark.ts';
+import { MemberClients } from '../virtual-members/member-clients.ts';
+import { isOwn } from '../member-lists/own-members.ts';
+import { undoName } from '../member-lists/undo-mark.ts';
 import { quorumOf } from '../core/adoption.ts';
 import { termLimitAfter } from '../core/claim.ts';
 import type { EndReason } from '../core/end-reason.ts';
@@ -35,7 +35,7 @@ import { countLastingWatchers } from '../promote/lasting-watchers.ts';
 import { RESTART_AFTER_UNDO } from '../promote/rehearsed-watches.ts';
 import type { PendingUndo, PromotionToUndo } from '../records/undo-record.ts';
 import { newMarkedId } from '../requests/write-hold.ts';
-import { logInAtDestination } from '../setup/destination.ts';
+import { logInAtDestination } from '../adopt/destination.ts';
 import { problemOf } from '../switchover/plan.ts';
 import {
   adviseOnReplacedStandby,

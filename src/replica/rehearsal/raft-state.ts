@@ -3,7 +3,7 @@ import { errorText } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import type { Context } from '../../config/context.ts';
-import { askMajority } from '../adoption/removed-ids.ts';
+import { askMajority } from '../virtual-members/removed-ids.ts';
 import { isStandbyLog, wasLedSince } from '../core/terms.ts';
 import { ClientPorts, type ClientPortsOptions } from '../peer/client-ports.ts';
 

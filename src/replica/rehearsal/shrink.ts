@@ -6,8 +6,8 @@ import { required } from '../../base/util/required.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { databaseSizeFromMetrics } from '../../download/database-sizes.ts';
-import type { MemberClient } from '../adoption/member-clients.ts';
-import { namesOf } from '../recovery/members.ts';
+import type { MemberClient } from '../virtual-members/member-clients.ts';
+import { namesOf } from '../standby-only/members.ts';
 
 /*
  * etcd's client API compares each write with the size of the database that the member started with,

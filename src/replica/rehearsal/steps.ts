@@ -22,9 +22,9 @@ import { type SavedChanges, saveChanges } from '../../old-source/save.ts';
 import { describeSave, saveRehearsal } from '../../old-source/save-rehearsal.ts';
 import { reopenOldSource } from '../../old-source/write-fence/reopen.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
-import { MemberClients } from '../adoption/member-clients.ts';
-import { confirmationOf, recordRemovedId } from '../adoption/removed-ids.ts';
-import { type FencedMember, RunningCluster } from '../adoption/running-cluster.ts';
+import { MemberClients } from '../virtual-members/member-clients.ts';
+import { confirmationOf, recordRemovedId } from '../virtual-members/removed-ids.ts';
+import { type FencedMember, RunningCluster } from '../virtual-members/running-cluster.ts';
 import type { EndReason } from '../core/end-reason.ts';
 import { compactAsRoot } from '../core/skip-revisions.ts';
 import type { Operation, OperationOutcome } from '../../server/operations/step-runner.ts';
@@ -45,9 +45,9 @@ import {
   type PromotionToUndo,
   type UndoRecord,
 } from '../records/undo-record.ts';
-import { namesOf } from '../recovery/members.ts';
+import { namesOf } from '../standby-only/members.ts';
 import { allowSeeding } from '../seeding/allow-seeding.ts';
-import { logInAtDestination } from '../setup/destination.ts';
+import { logInAtDestination } from '../adopt/destination.ts';
 import { announceUndo } from './announce-undo.ts';
 import { forgetPromotion, reopen } from './ended-promotion.ts';
 import { describeObjection, readUndoEvidence, undoTargetOf } from './evidence.ts';

@@ -5,7 +5,7 @@ import { pause, withTimeout } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
 import { CONFIRM_CLEANUP } from '../../contract/status/cleanup-status.ts';
 import { readHeader } from '../../etcd/client/header.ts';
-import { openStandbyClient } from '../membership/standby-client.ts';
+import { openStandbyClient } from '../observe/standby-client.ts';
 import type { PromotionToUndo } from '../records/undo-record.ts';
 
 const SAMPLE_MS = 500;

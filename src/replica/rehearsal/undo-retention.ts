@@ -1,7 +1,7 @@
 import { errorText } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import type { Context } from '../../config/context.ts';
-import { askMajority } from '../adoption/removed-ids.ts';
+import { askMajority } from '../virtual-members/removed-ids.ts';
 import { openPeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
 import type { SwitchoverRecord } from '../records/switchover-record.ts';

@@ -3,7 +3,7 @@ import type { Member } from '../../base/model/changes.ts';
 import { encodeUpdate } from '../../etcd/wire/conf-change.ts';
 import { type Entry, EntryType } from '../../etcd/wire/types.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
-import { downgradeRefused } from '../cluster/versions.ts';
+import { downgradeRefused } from '../member-lists/versions.ts';
 import { HeldRequests } from '../core/held-requests.ts';
 import type { Leader } from '../core/leader.ts';
 import { classifyProposal, publishedBy } from '../core/proposal.ts';

@@ -3,7 +3,7 @@ import type { Member } from '../../base/model/changes.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import type { SourceLink } from '../../learner/node/source-link.ts';
 import { type PeerHttp, peerUrl } from '../../transport/peer-http.ts';
-import { allAuthorizeNestedTxns } from '../cluster/versions.ts';
+import { allAuthorizeNestedTxns } from '../member-lists/versions.ts';
 import type { Problem } from '../core/readiness.ts';
 import { withReadsGuarded } from '../core/rewrite.ts';
 import { FORGET_AFTER_MS, REPORT_AFTER_MS, WriteSampler } from '../core/write-sampler.ts';

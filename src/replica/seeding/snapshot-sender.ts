@@ -7,7 +7,7 @@ import type { RateLimiter } from '../../base/util/rate-limiter.ts';
 import type { WrittenDatabase } from '../../etcd/bbolt/patched-database.ts';
 import { RECEIVING_PREFIX } from '../../storage/snapshot/pending-snapshots.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
-import { hasSameMembers } from '../cluster/standby-cluster.ts';
+import { hasSameMembers } from '../member-lists/standby-cluster.ts';
 import { type SnapshotPermit, sendSnapshot } from './send-snapshot.ts';
 import {
   type StandbyIdentity,

@@ -11,7 +11,7 @@ import type { HistoryEvidence } from '../../clusters/overwrite/history.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
 import type { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
-import { findSeedingProblem } from '../cluster/versions.ts';
+import { findSeedingProblem } from '../member-lists/versions.ts';
 import { encodeNoOp } from '../core/adoption.ts';
 import { EMPTY_REVISION } from '../core/adoption-guards.ts';
 import type { Leader } from '../core/leader.ts';

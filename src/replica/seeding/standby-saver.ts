@@ -9,7 +9,7 @@ import { downloadSnapshot } from '../../old-source/save.ts';
 import { Saves } from '../../storage/saves/saves.ts';
 import { SNAPSHOT_FILE, type Summary, writeSummary } from '../../storage/saves/summary.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
-import { learnerIn } from '../cluster/learner-mark.ts';
+import { learnerIn } from '../member-lists/learner-mark.ts';
 import { ClientPorts, type ClientPortsOptions } from '../peer/client-ports.ts';
 
 /** Leads the members with their own log during `work`, which gets a client with root access. */

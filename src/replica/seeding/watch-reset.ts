@@ -18,7 +18,7 @@ import { COMMITTED_METRIC } from '../../etcd/client/catch-up.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { WATCHERS_METRIC } from '../../etcd/client/member-metrics.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
-import { isOwnLearner } from '../cluster/standby-cluster.ts';
+import { isOwnLearner } from '../member-lists/standby-cluster.ts';
 import { afterReset, beforeReset, skippingKey } from '../core/skip-revisions.ts';
 import { readMetricAfter } from '../peer/applied-metrics.ts';
 import {

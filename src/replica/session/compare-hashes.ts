@@ -4,7 +4,7 @@ import type { LearnerMembership } from '../../learner/membership/learner-member.
 import type { SourceAccess } from '../../learner/membership/source-access.ts';
 import type { SourceLink } from '../../learner/node/source-link.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
-import type { StandbyCluster } from '../cluster/standby-cluster.ts';
+import type { StandbyCluster } from '../member-lists/standby-cluster.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
 import { HashChecker } from '../readiness/hash-checker.ts';
 import type { Readiness } from '../readiness/readiness.ts';

@@ -10,14 +10,14 @@ import { EntryType } from '../../etcd/wire/types.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
 import { hasUrl, newMemberId, ownMember } from '../../learner/membership/source-members.ts';
 import { formatId, type PeerHttp } from '../../transport/peer-http.ts';
-import { markedMember } from '../cluster/learner-mark.ts';
+import { markedMember } from '../member-lists/learner-mark.ts';
 import {
   membersOf,
   newAddedVirtual,
   type StandbyCluster,
   sharesIdSuffix,
   snapshotMembers,
-} from '../cluster/standby-cluster.ts';
+} from '../member-lists/standby-cluster.ts';
 import { encodeName } from '../core/claim.ts';
 import { encodeRemoval } from '../core/leadership-transfer.ts';
 import {
@@ -30,8 +30,8 @@ import {
   withChange,
   withChangesUpTo,
 } from '../core/member-change.ts';
-import type { StandbyMembers } from '../membership/standby-members.ts';
-import { findOwners, findSurplus, offeredUrls } from '../membership/virtual-members.ts';
+import type { StandbyMembers } from '../observe/standby-members.ts';
+import { findOwners, findSurplus, offeredUrls } from '../observe/virtual-members.ts';
 import type { PromoteResponse } from '../peer/routes.ts';
 import type { StandbyNode } from './standby-node.ts';
 
@@ -118,7 +118,7 @@ export class MemberChanges {
   }
 
   /**
-   * Makes the standby remember the session's learner (../cluster/learner-mark.ts). A promotion's mark
+   * Makes the standby remember the session's learner (../member-lists/learner-mark.ts). A promotion's mark
    * may rename the same member, so this must not follow one. Never rejects.
    */
   async markLearner(learnerId: bigint): Promise<void> {

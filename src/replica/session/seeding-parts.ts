@@ -1,7 +1,7 @@
 import type { RunContext } from '../../config/context.ts';
 import { type TransferPolicy, transferPolicyOf } from '../../download/transfer-policy.ts';
 import { type PeerHttp, peerHeaders } from '../../transport/peer-http.ts';
-import type { StandbyCluster } from '../cluster/standby-cluster.ts';
+import type { StandbyCluster } from '../member-lists/standby-cluster.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
 import { Seeder, type SeederOptions } from '../seeding/seeder.ts';
 import type { SiteLocator } from '../seeding/site-locator.ts';

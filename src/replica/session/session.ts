@@ -16,18 +16,18 @@ import { SourceVoters } from '../../storage/data-dir/source-voters.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import { PeerHttp } from '../../transport/peer-http.ts';
-import { findErasedPromotion } from '../adoption/removed-ids.ts';
-import { withLearnerMark } from '../cluster/learner-mark.ts';
-import { promotedElsewhere } from '../cluster/promotion-mark.ts';
+import { findErasedPromotion } from '../virtual-members/removed-ids.ts';
+import { withLearnerMark } from '../member-lists/learner-mark.ts';
+import { promotedElsewhere } from '../member-lists/promotion-mark.ts';
 import {
   requireDistinctIdSuffixes,
   requireMajority,
   type StandbyCluster,
   serversOf,
-} from '../cluster/standby-cluster.ts';
-import { clusterVersionRequest } from '../cluster/versions.ts';
+} from '../member-lists/standby-cluster.ts';
+import { clusterVersionRequest } from '../member-lists/versions.ts';
 import type { LeaderRecord } from '../core/types.ts';
-import { FAST_POLL_MS, type StandbyMembers } from '../membership/standby-members.ts';
+import { FAST_POLL_MS, type StandbyMembers } from '../observe/standby-members.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
 import type { StandbyConnection } from '../peer/standby-connection.ts';
 import { notDialed, type StandbyLink } from '../peer/standby-link.ts';

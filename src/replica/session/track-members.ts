@@ -6,9 +6,9 @@ import {
   type StandbyCluster,
   serversOf,
   unstartedIn,
-} from '../cluster/standby-cluster.ts';
+} from '../member-lists/standby-cluster.ts';
 import { encodeRemoval } from '../core/leadership-transfer.ts';
-import { StandbyMembers, type StandbyMembersOptions } from '../membership/standby-members.ts';
+import { StandbyMembers, type StandbyMembersOptions } from '../observe/standby-members.ts';
 import type { StandbyLink } from '../peer/standby-link.ts';
 import type { Readiness } from '../readiness/readiness.ts';
 import type { StandbyNode, StandbyNodeOptions } from './standby-node.ts';

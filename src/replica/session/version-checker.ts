@@ -7,7 +7,7 @@ import {
   newClusterVersion,
   oldestMinorVersion,
   requireCompatibleVersions,
-} from '../cluster/versions.ts';
+} from '../member-lists/versions.ts';
 import type { StandbyLink } from '../peer/standby-link.ts';
 
 const VERSION_RESPONSE = z.object({ etcdcluster: z.string() });

@@ -10,7 +10,7 @@ import { standbyAdvertiseUrls, switchoverAdvertiseUrls } from '../../config/own-
 import { hasUrl } from '../../learner/membership/source-members.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { PeerServer } from '../../transport/server.ts';
-import type { StandbyCluster } from '../cluster/standby-cluster.ts';
+import type { StandbyCluster } from '../member-lists/standby-cluster.ts';
 import { DialBack } from '../peer/dial-back.ts';
 import type { PeerClient } from '../peer/peer-client.ts';
 import type { PlannedCluster } from '../records/switchover-record.ts';

@@ -4,11 +4,11 @@ import type { Member } from '../../base/model/changes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
-import { hasPublished } from '../cluster/attributes.ts';
-import { hasPromotionMark, standbyOnlyMarkIn } from '../cluster/promotion-mark.ts';
+import { hasPublished } from '../member-lists/attributes.ts';
+import { hasPromotionMark, standbyOnlyMarkIn } from '../member-lists/promotion-mark.ts';
 import { quorumOf } from '../core/adoption.ts';
-import { isStandbyReplaced } from '../membership/replaced-standby.ts';
-import { CONFIRM_MS } from '../membership/standby-members.ts';
+import { isStandbyReplaced } from '../observe/replaced-standby.ts';
+import { CONFIRM_MS } from '../observe/standby-members.ts';
 import {
   openPeerClient,
   type PeerSettings,
@@ -20,7 +20,7 @@ import { isMarkedPromoted } from '../records/end-markers.ts';
 import { urlsOf } from '../records/known-clusters.ts';
 import { readRecordSummary } from '../records/leader-record.ts';
 import type { PlannedCluster, SwitchoverPlan } from '../records/switchover-record.ts';
-import { namesOf } from '../recovery/members.ts';
+import { namesOf } from '../standby-only/members.ts';
 
 /*
  * Either outcome of a switchover makes one cluster writable. While it is interrupted, an operator

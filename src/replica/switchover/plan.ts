@@ -11,15 +11,15 @@ import { hasUrl, newMemberId } from '../../learner/membership/source-members.ts'
 import { hasV2Keys } from '../../preflight/v2-keys.ts';
 import { fetchMembers } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
-import { hasPublished, withAttributes } from '../cluster/attributes.ts';
+import { hasPublished, withAttributes } from '../member-lists/attributes.ts';
 import {
   hasSameMembers,
   isOwnLearner,
   requireDistinctIdSuffixes,
   unstartedIn,
   virtualName,
-} from '../cluster/standby-cluster.ts';
-import { oldestMinorVersion } from '../cluster/versions.ts';
+} from '../member-lists/standby-cluster.ts';
+import { oldestMinorVersion } from '../member-lists/versions.ts';
 import { termLimitAfter } from '../core/claim.ts';
 import { describeProblems } from '../core/readiness.ts';
 import { awaitServing } from '../peer/catching-up.ts';

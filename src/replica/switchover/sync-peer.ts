@@ -6,7 +6,7 @@ import { SerialQueue } from '../../base/util/serial-queue.ts';
 import { HEX_ID } from '../../base/util/stored-json.ts';
 import type { Context } from '../../config/context.ts';
 import { openRemote, type RunningSyncer } from '../../server/admin-client.ts';
-import { INSTANCE_INFO, URL_TEXT } from '../cluster/instance-info.ts';
+import { INSTANCE_INFO, URL_TEXT } from '../member-lists/instance-info.ts';
 import { RECORD_TEXT } from '../records/switchover-record.ts';
 
 export const SYNC_PATH = '/ha/switchover';

@@ -5,7 +5,7 @@ import { advertiseUrls, instanceUrl } from '../../config/own-urls.ts';
 import type { Route } from '../../server/http/routes.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import { otherClusters } from '../../server/same-clusters.ts';
-import { type ClusterObserver, configuredUrls } from '../membership/cluster-observer.ts';
+import { type ClusterObserver, configuredUrls } from '../observe/cluster-observer.ts';
 import type { InstanceList } from '../records/instance-list.ts';
 import { type KnownCluster, LIST_NAMES, urlsOf } from '../records/known-clusters.ts';
 import { type InstanceState, isRunBy } from '../records/precedence.ts';

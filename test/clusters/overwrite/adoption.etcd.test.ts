@@ -6,7 +6,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { type Context, contextOf } from '../../../src/config/context.ts';
 import { loadConfig } from '../../../src/config/load.ts';
 import type { AdoptOptions } from '../../../src/modes/commands.ts';
-import { adoptDestination } from '../../../src/replica/setup/adopt.ts';
+import { adoptDestination } from '../../../src/replica/adopt/adopt.ts';
 import { binariesFor } from '../../kit/binaries.ts';
 import { headerOf, OrdinaryPair } from '../../replica/kit/ordinary-pair.ts';
 

@@ -5,7 +5,7 @@ import { chooseFenced, fenceRules } from '../../../src/cli/fence/rules.ts';
 import { assessKit } from '../../../src/cli/kit/assess-kit.ts';
 import { type ClusterView, unseen } from '../../../src/clusters/primary/decide.ts';
 import type { PairReading } from '../../../src/clusters/primary/roles.ts';
-import { chooseSide } from '../../../src/replica/recovery/find-standby.ts';
+import { chooseSide } from '../../../src/replica/standby-only/find-standby.ts';
 import { A, B, names } from './views.ts';
 
 const DOWN = { view: unseen(), memberUrls: [], error: new SyncerError('PEER_UNREACHABLE', 'down') };

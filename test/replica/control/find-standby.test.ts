@@ -8,7 +8,7 @@ import type { RunContext } from '../../../src/config/context.ts';
 import { loadConfig, standbyFilesOf } from '../../../src/config/load.ts';
 import { knowsMember } from '../../../src/learner/membership/former-learner.ts';
 import { removeLearner } from '../../../src/learner/membership/remove-learner.ts';
-import { makePromotionDurable } from '../../../src/replica/adoption/adopter.ts';
+import { makePromotionDurable } from '../../../src/replica/virtual-members/adopter.ts';
 import { findStandby } from '../../../src/replica/control/find-standby.ts';
 import { writeRecord } from '../../../src/replica/records/leader-record.ts';
 import { type ClusterView, fetchMembers } from '../../../src/transport/discovery.ts';
@@ -20,7 +20,7 @@ const SEEN = { clusterId: STANDBY, virtual: [VIRTUAL] } as const;
 
 vi.mock('../../../src/learner/membership/former-learner.ts');
 vi.mock('../../../src/learner/membership/remove-learner.ts');
-vi.mock('../../../src/replica/adoption/adopter.ts');
+vi.mock('../../../src/replica/virtual-members/adopter.ts');
 vi.mock('../../../src/base/util/pause.ts');
 vi.mock('../../../src/transport/discovery.ts', () => ({
   STRAGGLER_MS: 0,

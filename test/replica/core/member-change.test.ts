@@ -10,15 +10,15 @@ import {
   newAddedVirtual,
   snapshotMembers,
   virtualName,
-} from '../../../src/replica/cluster/standby-cluster.ts';
+} from '../../../src/replica/member-lists/standby-cluster.ts';
 import {
   decodeMemberChange,
   nextChangeStep,
   surplusVirtualMembers,
   withChange,
 } from '../../../src/replica/core/member-change.ts';
-import { offeredUrls } from '../../../src/replica/membership/virtual-members.ts';
-import { votersIn } from '../../../src/replica/recovery/members.ts';
+import { offeredUrls } from '../../../src/replica/observe/virtual-members.ts';
+import { votersIn } from '../../../src/replica/standby-only/members.ts';
 
 const SOURCE = 0xabcn;
 const NEW = 0xffff_ffff_ffff_fff1n;

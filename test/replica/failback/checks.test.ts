@@ -10,7 +10,7 @@ import { seedingProblems } from '../../../src/replica/failback/promoted.ts';
 import { PromotableStandby } from '../../../src/replica/promote/promotable-standby.ts';
 import { readPromotionFacts } from '../../../src/replica/records/promotion-facts.ts';
 
-vi.mock('../../../src/replica/adoption/adopter.ts');
+vi.mock('../../../src/replica/virtual-members/adopter.ts');
 vi.mock('../../../src/replica/promote/standby-revision.ts', () => ({
   readStandbyRevision: async () => 20,
   findApplied: async () => undefined,

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
-import { campaignDelayMs } from '../../../src/replica/cluster/instance-info.ts';
+import { campaignDelayMs } from '../../../src/replica/member-lists/instance-info.ts';
 import { Feed } from '../../../src/replica/ha/feed.ts';
 import { decodeUpdate, encodeUpdate } from '../../../src/replica/ha/feed-format.ts';
 import { storeSharedFiles } from '../../../src/replica/records/shared-files.ts';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { hasPromotionMark } from '../../../src/replica/cluster/promotion-mark.ts';
+import { hasPromotionMark } from '../../../src/replica/member-lists/promotion-mark.ts';
 import {
   type Action,
   inTurn,

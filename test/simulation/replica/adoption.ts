@@ -1,7 +1,7 @@
 import assert from 'node:assert';
 import type { Context } from '../../../src/config/context.ts';
-import { adoptDestination } from '../../../src/replica/setup/adopt.ts';
-import { releaseStandby } from '../../../src/replica/setup/release-standby.ts';
+import { adoptDestination } from '../../../src/replica/adopt/adopt.ts';
+import { releaseStandby } from '../../../src/replica/adopt/release-standby.ts';
 import type { Disk } from '../machine/disk.ts';
 import { Faults } from './faults.ts';
 import { DATA_DIR, type Instance } from './instance.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert';
 import { confirmPrimary } from '../../../src/clusters/primary/confirm.ts';
 import { PairAccess } from '../../../src/clusters/primary/pair-access.ts';
-import { openStandbyClient } from '../../../src/replica/membership/standby-client.ts';
+import { openStandbyClient } from '../../../src/replica/observe/standby-client.ts';
 import { DATA_DIR, type Instance } from './instance.ts';
 import { Operator } from './operator.ts';
 import { insist, STANDBY_ONLY } from './recovery.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert';
 import { isVirtual } from '../../../src/base/model/virtual-members.ts';
-import { standbyOnlyMarkIn } from '../../../src/replica/cluster/promotion-mark.ts';
+import { standbyOnlyMarkIn } from '../../../src/replica/member-lists/promotion-mark.ts';
 import { Operator } from './operator.ts';
 import { insist, launch, STANDBY_ONLY } from './recovery.ts';
 import { Resizer } from './resize.ts';

@@ -4,8 +4,8 @@ import { EntryType } from '../../../src/etcd/wire/types.ts';
 import {
   hasPromotionMark,
   standbyOnlyMarkIn,
-} from '../../../src/replica/cluster/promotion-mark.ts';
-import { adoptDestination } from '../../../src/replica/setup/adopt.ts';
+} from '../../../src/replica/member-lists/promotion-mark.ts';
+import { adoptDestination } from '../../../src/replica/adopt/adopt.ts';
 import { Disk } from '../machine/disk.ts';
 import { overwriteStandby, STEPS, untilAdopted, writeAtSource, writeDuring } from './adoption.ts';
 import { Faults } from './faults.ts';
