@@ -67,7 +67,7 @@ const MIRROR_FOLDERS = [
   'guards',
   'check',
   'ha',
-  'source',
+  'source-api',
   'audit',
   'preflight',
   'failback',
@@ -78,6 +78,8 @@ const MIRROR_FOLDERS = [
   'promote',
   'resync',
   'bootstrap',
+  'copier',
+  'control',
   '.',
   'sources',
 ];
@@ -190,15 +192,15 @@ test("only the role loop changes mirror mode's role", () => {
   const callers = files.filter(
     file => folderOf(file) !== 'replica' && /(?<!function )\bnextRole\(/.test(textOf(file)),
   );
-  expect(callers).toEqual(['mirror/role-loop.ts']);
+  expect(callers).toEqual(['mirror/control/role-loop.ts']);
 });
 
 test("mirror mode's role decisions import only types and error definitions", () => {
-  const code = textOf('mirror/role.ts').replaceAll(/^import type [^;]+;/gm, '');
+  const code = textOf('mirror/control/role.ts').replaceAll(/^import type [^;]+;/gm, '');
   const modules = [...code.matchAll(/(?:from |import ?\(?)'([^']+)'/g)].map(
     ([, path = '']) => path,
   );
-  expect(modules.filter(path => !path.startsWith('../base/errors/'))).toEqual([]);
+  expect(modules.filter(path => !path.startsWith('../../base/errors/'))).toEqual([]);
 });
 
 test('no source imports another', () => {

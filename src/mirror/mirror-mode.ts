@@ -14,32 +14,32 @@ import type { Offers } from '../server/operations/api.ts';
 import type { ClusterIds } from '../server/same-clusters.ts';
 import type { ModeStatus } from '../server/status/build-status.ts';
 import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
-import { type AdmissionFacts, admit, findRefusal } from './admission.ts';
-import { Direction } from './direction.ts';
+import { type AdmissionFacts, admit, findRefusal } from './control/admission.ts';
+import { Direction } from './control/direction.ts';
 import { FailbackRequests } from './failback/requests.ts';
-import { FailoverReadiness } from './failover-readiness.ts';
-import { oldSourceOfMirror } from './find-old-source.ts';
+import { FailoverReadiness } from './control/failover-readiness.ts';
+import { oldSourceOfMirror } from './control/find-old-source.ts';
 import { heldAuthRoutes } from './ha/held-auth-routes.ts';
 import { type StepDownAnswer, stepDownRoute } from './ha/step-down-requester.ts';
-import { MirrorInstance } from './instance.ts';
-import { MemberPoller } from './member-poller.ts';
+import { MirrorInstance } from './control/instance.ts';
+import { MemberPoller } from './control/member-poller.ts';
 import { PassiveGrace } from './promote/passive-grace.ts';
 import { PromotedCompactor } from './promote/promoted-compactor.ts';
 import { replacementRoute } from './rehearsal/learner-rescue.ts';
 import { rehearsalRoute } from './rehearsal/peers.ts';
 import { UndoRequests } from './rehearsal/undo-requests.ts';
-import { repairRoute } from './repair-route.ts';
+import { repairRoute } from './control/repair-route.ts';
 import { resync } from './resync/resync.ts';
-import { phaseOf } from './role.ts';
-import { RoleLoop } from './role-loop.ts';
-import type { SourceDriver } from './source/driver.ts';
-import type { DriverOptions, Source } from './source/source.ts';
-import { exportCounters, pipelineStatus, trafficOf } from './status.ts';
+import { phaseOf } from './control/role.ts';
+import { RoleLoop } from './control/role-loop.ts';
+import type { SourceDriver } from './source-api/driver.ts';
+import type { DriverOptions, Source } from './source-api/source.ts';
+import { exportCounters, pipelineStatus, trafficOf } from './control/status.ts';
 import { type IndexDuty, IndexKeeper } from './tokens/index-keeper.ts';
 
 /*
  * Mirror mode writes the source's changes into any etcd cluster, through its client API. Read
- * role.ts, then instance.ts, replicate.ts and source/source.ts. Nothing in this folder imports a
+ * role.ts, then instance.ts, replicate.ts and source-api/source.ts. Nothing in this folder imports a
  * particular source.
  *
  * Under --ha, a passive instance follows the active one to keep its own data current. "Follower"

@@ -10,7 +10,7 @@ import {
 } from '../config/required.ts';
 import type { ModeDefinition } from '../modes/definition.ts';
 import { inCurrentDirection } from './failback/reverse-options.ts';
-import type { Source } from './source/source.ts';
+import type { Source } from './source-api/source.ts';
 
 /** Mirror mode writes the source's keys to the destination as an ordinary client. */
 export const mirror: ModeDefinition = {

@@ -3,7 +3,7 @@ import { utf8ToByteString as bytes } from '../../src/base/model/bytes.ts';
 import { chunksOf, planRepair } from '../../src/check/repair-plan.ts';
 import { MAX_REPAIRS } from '../../src/check/repair-request.ts';
 import type { Difference, DifferenceKind } from '../../src/check/types.ts';
-import { parseRepair } from '../../src/mirror/repair-route.ts';
+import { parseRepair } from '../../src/mirror/control/repair-route.ts';
 
 function found(kind: DifferenceKind, subject: string): Difference {
   const [source, destination] = [bytes('here'), bytes('there')];

@@ -147,7 +147,7 @@ const FINDINGS: Rows<Exclude<CheckName, Advice | FailbackCheck>> = {
     test('mirror/sources/zookeeper/preflight.etcd.test.ts', 'identifies and refuses wrong ports'),
   ],
   prefixes: [
-    test('mirror/source/unmatched-prefixes.etcd.test.ts', 'warn about a prefix without keys'),
+    test('mirror/source-api/unmatched-prefixes.etcd.test.ts', 'warn about a prefix without keys'),
   ],
 
   destination: [START_ERRORS],

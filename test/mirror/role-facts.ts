@@ -1,5 +1,5 @@
 import { SyncerError } from '../../src/base/errors/errors.ts';
-import type { Facts } from '../../src/mirror/role.ts';
+import type { Facts } from '../../src/mirror/control/role.ts';
 
 /** A service without --ha that has data, and no promotion request. */
 export const FACTS: Facts = {

@@ -122,7 +122,7 @@ const STATES: readonly State[] = [
             ...common,
             verdict: /^The standby has no quorum: too few members are connected$/,
             advice: /reach etcd-syncer's peer ports/,
-            // Stalls in mirror mode are tested in mirror/source/contract.etcd.test.ts.
+            // Stalls in mirror mode are tested in mirror/source-api/contract.etcd.test.ts.
             metrics: { replica_members_absent: 1, 'phase{phase="stalled"}': 1 },
             logged: 'REPLICATION_STALLED',
             alerts: ['EtcdSyncerMemberAbsent', 'EtcdSyncerStalled', 'EtcdSyncerNotReplicating'],

@@ -18,7 +18,7 @@ import type { CopiedCheckpoint, OtherPairs, StoredRecord } from './other-pairs.t
  * These functions recognize both cases from the other pair's primary records and checkpoints at the
  * cluster that the copier has reached. Each promotion writes a record with a higher epoch, and the
  * copier's checkpoint has the epoch under which it was written. Pure;
- * mirror/destination-failover.ts does the I/O.
+ * mirror/copier/destination-failover.ts does the I/O.
  */
 
 /** The copier's checkpoint at the cluster that it has reached, and the revisions of that key. */

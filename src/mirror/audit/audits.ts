@@ -11,7 +11,7 @@ import type { Phase } from '../../contract/status/phase.ts';
 import type { Status } from '../../server/status/status.ts';
 import { evidenceFile } from '../../storage/data-dir/evidence-file.ts';
 import type { LocalState } from '../../storage/data-dir/storage.ts';
-import type { SourceStream } from '../source/stream.ts';
+import type { SourceStream } from '../source-api/stream.ts';
 import type { DestinationWriter } from '../writer/writer.ts';
 import { KeyAudit, type KeyAuditOptions } from './key-audit.ts';
 import { KeySurvey } from './key-survey.ts';

@@ -9,7 +9,7 @@ import type { KeyRecord, StateReader } from '../../base/model/changes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { type FilterConfig, keyFilterOf } from '../../config/key-filter.ts';
 import type { Status } from '../../server/status/status.ts';
-import { unmatchedPrefixes } from '../source/unmatched-prefixes.ts';
+import { unmatchedPrefixes } from '../source-api/unmatched-prefixes.ts';
 
 /** How many excluded keys are passed in search of a replicated one. */
 const MAX_SKIPPED = 1_000;

@@ -5,7 +5,7 @@ import { pause } from '../../base/util/pause.ts';
 import type { RunContext } from '../../config/context.ts';
 import type { SelfCheckStatus } from '../../contract/status/audit-status.ts';
 import { LOGIN_RETRY_MS } from '../../etcd/client/auth-token.ts';
-import type { Comparison, SourceModel } from '../source/stream.ts';
+import type { Comparison, SourceModel } from '../source-api/stream.ts';
 import type { DestinationWriter } from '../writer/writer.ts';
 
 const ROUND_MS = 5_000;

@@ -12,7 +12,7 @@ import {
   checkDestinationRevision,
   checkRequestLimits,
 } from '../preflight/destination.ts';
-import type { SourcePreflight } from '../source/source.ts';
+import type { SourcePreflight } from '../source-api/source.ts';
 import { findPairs } from '../writer/auth/other-pairs.ts';
 import type { Pair } from './pair.ts';
 

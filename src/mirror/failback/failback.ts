@@ -27,7 +27,7 @@ import { SNAPSHOT_FILE } from '../../storage/saves/summary.ts';
 import { crcOfFile } from '../../storage/snapshot/file-crc.ts';
 import { isFrom } from '../guards/latest-failback.ts';
 import { learnerRecordKey } from '../ha/leader-key.ts';
-import type { Source, SourcePreflight } from '../source/source.ts';
+import type { Source, SourcePreflight } from '../source-api/source.ts';
 import { UnsavedWrites } from '../writer/seeding/unsaved-writes.ts';
 import { replacedKey } from './abort.ts';
 import { authWarnings, hasServedOtherPairs } from './auth-plan.ts';

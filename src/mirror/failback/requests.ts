@@ -12,7 +12,7 @@ import type { FailbackApi } from '../../server/operations/api.ts';
 import type { Attempt } from '../../server/operations/attempt.ts';
 import type { OperationSlot } from '../../server/operations/controller.ts';
 import { STATES } from '../guards/state-table.ts';
-import type { Source } from '../source/source.ts';
+import type { Source } from '../source-api/source.ts';
 import { withdrawPermission } from './abort.ts';
 import { findEarlierSave } from './earlier-save.ts';
 import { type PlannedFailback, planFailback } from './failback.ts';

@@ -11,7 +11,7 @@ import { LOGIN_RETRY_MS } from '../../etcd/client/auth-token.ts';
 import type { ReportedOperation } from '../../server/operations/attempt.ts';
 import type { Operation } from '../../server/operations/step-runner.ts';
 import { readSummary, SUMMARY } from '../../storage/saves/summary.ts';
-import type { Source } from '../source/source.ts';
+import type { Source } from '../source-api/source.ts';
 import { ClusterReader } from './cluster-reader.ts';
 import { type PlannedFailback, permitOverwrite, planFailback, saveOldData } from './failback.ts';
 import { type Progress, progressOf } from './progress.ts';

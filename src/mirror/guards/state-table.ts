@@ -211,7 +211,7 @@ const NOT_WRITING: RoleRow = {
   'check --repair': refuse('REPAIR_NOT_NOW'),
 };
 
-/** ../admission.ts looks up each name of its `Role` here, and so does not compile if one is missing. */
+/** ../control/admission.ts looks up each name of its `Role` here, and so does not compile if one is missing. */
 export const ROLES = {
   replicating: WRITING,
   rehearsing: REHEARSING,

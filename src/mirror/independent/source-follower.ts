@@ -16,8 +16,8 @@ import type { ElectionFallback } from '../ha/election-fallback.ts';
 import type { Follower } from '../ha/follower.ts';
 import { replayEntry } from '../pipeline/replay-entry.ts';
 import { SnapshotInstall } from '../pipeline/snapshot-install.ts';
-import { type BufferedSource, idleConsumer } from '../source/buffered-source.ts';
-import type { SourceStream } from '../source/stream.ts';
+import { type BufferedSource, idleConsumer } from '../source-api/buffered-source.ts';
+import type { SourceStream } from '../source-api/stream.ts';
 import type { RecentDeletes } from '../writer/recent-deletes.ts';
 import { convertCheckpoint } from '../writer/validate-checkpoint.ts';
 

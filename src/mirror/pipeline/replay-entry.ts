@@ -5,8 +5,8 @@ import type { SourceEntry } from '../../base/model/position.ts';
 import { contradicts, wasQuietAt } from '../../checkpoint/known-entry.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { State } from '../../storage/state/state.ts';
-import type { SourceEntries } from '../source/stream.ts';
-import { replicatedKeyOf } from '../source/write-scope.ts';
+import type { SourceEntries } from '../source-api/stream.ts';
+import { replicatedKeyOf } from '../source-api/write-scope.ts';
 
 interface Replay {
   readonly entries: SourceEntries;

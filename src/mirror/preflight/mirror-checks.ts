@@ -15,8 +15,8 @@ import type { SourcePreflightOptions } from '../../preflight/options.ts';
 import { checkSkipCompaction } from '../../preflight/skip-compaction.ts';
 import { serversOfDestination } from '../../server/status/probes/certificate-watch.ts';
 import { hasRevisions } from '../guards/revisions.ts';
-import type { Source } from '../source/source.ts';
-import { checkPrefixes } from '../source/unmatched-prefixes.ts';
+import type { Source } from '../source-api/source.ts';
+import { checkPrefixes } from '../source-api/unmatched-prefixes.ts';
 import {
   checkDestinationContents,
   checkDestinationHealth,

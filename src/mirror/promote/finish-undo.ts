@@ -1,7 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
-import type { OpenOfflineSource } from '../source/source.ts';
+import type { OpenOfflineSource } from '../source-api/source.ts';
 import { type OfflineOptions, OfflinePipeline } from './offline-pipeline.ts';
 
 const POLL_MS = 50;

@@ -7,7 +7,7 @@ import { EXPLICIT_BUMP_LIMIT_SECONDS } from '../../config/options/promotion.ts';
 import type { PromotionRun } from '../../server/operations/promotion-run.ts';
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import { hasRevisions } from '../guards/revisions.ts';
-import type { RetireResult } from '../source/stream.ts';
+import type { RetireResult } from '../source-api/stream.ts';
 import { isNearQuota } from './kept-history.ts';
 import type { PromotionLeases } from './promotion-leases.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';

@@ -8,7 +8,7 @@ import { FINISH_REQUEST } from '../../server/operations/promotion-queue.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { Fence } from '../../etcd/client/write-gate.ts';
 import { findRehearsal } from '../rehearsal/evidence.ts';
-import type { IsAnswering, OpenOfflineSource } from '../source/source.ts';
+import type { IsAnswering, OpenOfflineSource } from '../source-api/source.ts';
 import { refusePromoted } from '../writer/validate-checkpoint.ts';
 import { OfflinePipeline } from './offline-pipeline.ts';
 import type { MirrorPromotion } from './promotion.ts';

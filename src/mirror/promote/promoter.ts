@@ -10,7 +10,7 @@ import type { State } from '../../storage/state/state.ts';
 import type { Pipeline } from '../pipeline/pipeline.ts';
 import { inspectRehearsal } from '../rehearsal/inspect.ts';
 import { rehearsalWarnings } from '../rehearsal/standby-use.ts';
-import type { Source } from '../source/source.ts';
+import type { Source } from '../source-api/source.ts';
 import { checkDestinationCompaction } from './compaction-check.ts';
 import { type OfflinePromotionTarget, promoteOffline } from './promote-offline.ts';
 import type { PromotionOptions } from './promotion.ts';
@@ -63,7 +63,7 @@ class WaitingPromotion implements Promotion {
 
 /**
  * Runs mirror mode's promotions: with the pipeline if replication is running, and otherwise from the
- * entries in the data directory. ../role.ts decides which, and whether a request is admitted.
+ * entries in the data directory. ../control/role.ts decides which, and whether a request is admitted.
  *
  * A request reaches `run` over HTTP, or comes from a standalone `promote` process when no `run` is
  * up. A promotion "is recorded" once it has marked the destination as promoted, which cannot be

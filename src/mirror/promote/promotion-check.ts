@@ -3,7 +3,7 @@ import type { CheckReport } from '../../check/report.ts';
 import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import { requireClientPorts } from '../../config/required.ts';
-import type { Source } from '../source/source.ts';
+import type { Source } from '../source-api/source.ts';
 
 /** Number of differences named in the log. */
 const MAX_NAMED = 10;

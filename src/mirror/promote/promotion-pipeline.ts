@@ -2,7 +2,7 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { LocalState } from '../../storage/data-dir/storage.ts';
 import type { Audits } from '../audit/audits.ts';
 import type { Destination } from '../pipeline/destination.ts';
-import type { ReplicationEnd, RetireResult } from '../source/stream.ts';
+import type { ReplicationEnd, RetireResult } from '../source-api/stream.ts';
 
 /**
  * The replication that a promotion ends: a running pipeline, or the data that a stopped one left on

@@ -1,5 +1,5 @@
 import { pause } from '../../base/util/pause.ts';
-import type { ReplicationEnd, RetireResult } from '../source/stream.ts';
+import type { ReplicationEnd, RetireResult } from '../source-api/stream.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 import type { PromotionReadiness } from './readiness.ts';
 

@@ -2,7 +2,7 @@ import { setImmediate } from 'node:timers/promises';
 import type { FindEnded } from '../../applications/inherited-leases/inherited-leases.ts';
 import type { LocalState } from '../../storage/data-dir/storage.ts';
 import { readSnapshotLeases } from '../../storage/snapshot/snapshot-leases.ts';
-import type { LeaseEndReader, SourceStream } from '../source/stream.ts';
+import type { LeaseEndReader, SourceStream } from '../source-api/stream.ts';
 
 /** Finds ended leases in the entries and snapshots that wait for the end of a rehearsal. */
 export function scanBacklog(

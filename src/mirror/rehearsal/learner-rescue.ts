@@ -8,7 +8,7 @@ import type { Route } from '../../server/http/routes.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import { type InstanceIdentity, isSameInstance } from '../ha/leader-key.ts';
 import { appendPeerUrls } from '../ha/learner-record.ts';
-import type { LearnerReplacement } from '../source/driver.ts';
+import type { LearnerReplacement } from '../source-api/driver.ts';
 import { LOCAL_REHEARSAL_FORMAT, type LocalRehearsal } from './local-record.ts';
 import type { RehearsalTracker } from './tracker.ts';
 

@@ -24,7 +24,7 @@ import { quote } from '../../etcd/wire/describe.ts';
 import { saveWarnings } from '../../old-source/save-rehearsal.ts';
 import { listNames } from '../../server/restarts/restarts.ts';
 import { hasRevisions } from '../guards/revisions.ts';
-import type { Source } from '../source/source.ts';
+import type { Source } from '../source-api/source.ts';
 import { describeReturningTokens } from '../tokens/issuers.ts';
 import { COPY_AGAIN } from '../writer/validate-checkpoint.ts';
 import type { Baseline } from './baseline.ts';

@@ -20,7 +20,7 @@ const DEADLINE_MS = 2_000;
 
 /**
  * Knows whether a rehearsal is in progress, whatever its clients do to the standby, and keeps the
- * data directory's record of it. It only observes: ../role.ts decides what follows.
+ * data directory's record of it. It only observes: ../control/role.ts decides what follows.
  */
 export class RehearsalTracker {
   readonly #context: ModeContext;

@@ -15,7 +15,7 @@ import type { ModeContext } from '../../server/mode.ts';
 import type { UndoApi } from '../../server/operations/api.ts';
 import type { OperationSlot } from '../../server/operations/controller.ts';
 import { inCurrentDirection } from '../failback/reverse-options.ts';
-import type { Source } from '../source/source.ts';
+import type { Source } from '../source-api/source.ts';
 import { acceptLeftovers } from './accept-leftovers.ts';
 import { keyOf } from './evidence.ts';
 import { type CheckedUndo, checkUndo, describeUndo } from './plan.ts';

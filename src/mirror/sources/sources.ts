@@ -1,5 +1,5 @@
 import type { Config } from '../../config/options.ts';
-import type { Source } from '../source/source.ts';
+import type { Source } from '../source-api/source.ts';
 import { raftSource } from './raft/source.ts';
 import { wasWatched } from './watch/open-watch.ts';
 import { checkWatchAlternative } from './watch/watch-checks.ts';

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import type { RunContext } from '../../../src/config/context.ts';
 import { SelfCheck } from '../../../src/mirror/audit/self-check.ts';
-import type { Comparison, RepairSource } from '../../../src/mirror/source/stream.ts';
+import type { Comparison, RepairSource } from '../../../src/mirror/source-api/stream.ts';
 import { useFakeClock } from '../../kit/clock.ts';
 
 const UNCONFIRMED: Comparison = { kind: 'unconfirmed', reason: 'a key', waitsFor: 'silence' };

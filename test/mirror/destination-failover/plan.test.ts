@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 import { seedingProgressOf } from '../../../src/checkpoint/stage.ts';
 import type { Checkpoint, Policy, PromotionRecord } from '../../../src/checkpoint/types.ts';
-import { planDestinationFailover } from '../../../src/mirror/plan-destination-failover.ts';
+import { planDestinationFailover } from '../../../src/mirror/copier/plan-destination-failover.ts';
 import { checkpointWith } from '../../checkpoint/build.ts';
 
 const policy: Policy = {

@@ -15,7 +15,7 @@ import { closeLocalState, openLocalState } from '../../../src/storage/data-dir/s
 import { binariesFor } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { until } from '../../kit/until.ts';
-import { NOOP_CLUSTER, NoopSource } from '../source/noop-source.ts';
+import { NOOP_CLUSTER, NoopSource } from '../source-api/noop-source.ts';
 
 const programs = await binariesFor('3.5');
 const logger = createLogger({ level: 'silent', format: 'json' });

@@ -13,8 +13,8 @@ import type {
   LearnerReplacement,
   SourceDriver,
   SourceSession,
-} from '../../source/driver.ts';
-import type { DriverOptions } from '../../source/source.ts';
+} from '../../source-api/driver.ts';
+import type { DriverOptions } from '../../source-api/source.ts';
 import { replaceAbandonedLearner } from './ha/abandoned-learner.ts';
 import { feedRoutes } from './ha/log-feed.ts';
 import { PassiveFollower } from './ha/passive-follower.ts';

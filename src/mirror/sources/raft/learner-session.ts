@@ -13,8 +13,8 @@ import {
 import { openSource, type SourceAccess } from '../../../learner/membership/source-access.ts';
 import { closeStorage, runThenClose, type Storage } from '../../../storage/data-dir/storage.ts';
 import { holdLeases } from '../../guards/lease-hold.ts';
-import type { SourceSession, SourceStart } from '../../source/driver.ts';
-import type { SourceConsumer } from '../../source/stream.ts';
+import type { SourceSession, SourceStart } from '../../source-api/driver.ts';
+import type { SourceConsumer } from '../../source-api/stream.ts';
 import type { LogFeed } from './ha/log-feed.ts';
 import type { SharedLearnerPeriod } from './ha/shared-learner-period.ts';
 import { type OpenLearner, RaftSource } from './raft-source.ts';

@@ -11,8 +11,8 @@ import {
 } from '../../../storage/data-dir/storage.ts';
 import { learnerRecordKey } from '../../ha/leader-key.ts';
 import { readLearnerRecord } from '../../ha/learner-record.ts';
-import type { OfflineSource, OfflineSourceOptions } from '../../source/source.ts';
-import type { ReplicationEnd, RetireResult, SourceEntries } from '../../source/stream.ts';
+import type { OfflineSource, OfflineSourceOptions } from '../../source-api/source.ts';
+import type { ReplicationEnd, RetireResult, SourceEntries } from '../../source-api/stream.ts';
 import { AmbiguityResolver } from './entries/ambiguity-resolver.ts';
 import { RaftEntries } from './entries/raft-entries.ts';
 import { retireLearner } from './retire-learner.ts';

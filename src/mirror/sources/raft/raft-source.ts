@@ -28,8 +28,8 @@ import type {
   SourceModel,
   SourceStream,
   StreamIdentity,
-} from '../../source/stream.ts';
-import { mayBeReplicated } from '../../source/write-scope.ts';
+} from '../../source-api/stream.ts';
+import { mayBeReplicated } from '../../source-api/write-scope.ts';
 import { AmbiguityResolver } from './entries/ambiguity-resolver.ts';
 import { stillHas } from './entries/deletions.ts';
 import { RaftEntries } from './entries/raft-entries.ts';

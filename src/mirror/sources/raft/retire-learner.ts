@@ -2,7 +2,7 @@ import { toSyncerError } from '../../../base/errors/errors.ts';
 import { orAborted } from '../../../base/util/or-aborted.ts';
 import type { Context } from '../../../config/context.ts';
 import { removeLearner } from '../../../learner/membership/remove-learner.ts';
-import type { ReplicationEnd, RetireResult, SourceStream } from '../../source/stream.ts';
+import type { ReplicationEnd, RetireResult, SourceStream } from '../../source-api/stream.ts';
 
 const BARRIER_TIMEOUT_MS = 5_000;
 const LEAVE_TIMEOUT_MS = 5_000;

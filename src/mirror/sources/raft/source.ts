@@ -4,7 +4,7 @@ import {
   requireKnownLearner,
 } from '../../../learner/membership/source-access.ts';
 import { raftPreflight } from '../../../learner/preflight/join-checks.ts';
-import type { Source } from '../../source/source.ts';
+import type { Source } from '../../source-api/source.ts';
 import { RaftDriver } from './driver.ts';
 import { RaftOfflineSource } from './offline-source.ts';
 

@@ -5,7 +5,7 @@ import type { KeyRange } from '../../../base/model/ranges.ts';
 import { TransferProgress } from '../../../download/transfer-progress.ts';
 import { encodeKeyValue } from '../../../etcd/wire/backend-encode.ts';
 import { SnapshotFile } from '../../../storage/snapshot/snapshot-file.ts';
-import type { SnapshotReadProgress } from '../../source/stream.ts';
+import type { SnapshotReadProgress } from '../../source-api/stream.ts';
 import type { SnapshotSummary } from './build-snapshot.ts';
 import type { LeaseTtl } from './entry-codec.ts';
 import { fingerprintOfRow, type HistoryFingerprint } from './history-fingerprint.ts';

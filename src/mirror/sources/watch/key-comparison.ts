@@ -7,7 +7,7 @@ import { readsOf } from '../../../clusters/majority/newest-keys.ts';
 import { TransferProgress } from '../../../download/transfer-progress.ts';
 import { PROXY_PAGE_BYTES } from '../../../etcd/client/grpc-proxy.ts';
 import type { LocalState } from '../../../storage/data-dir/storage.ts';
-import type { SnapshotReadProgress } from '../../source/stream.ts';
+import type { SnapshotReadProgress } from '../../source-api/stream.ts';
 import { buildSnapshot, type SnapshotSummary } from './build-snapshot.ts';
 import { copyKeys } from './copy-keys.ts';
 import { fieldsOf, keyOf } from './key-walk.ts';

@@ -9,8 +9,8 @@ import {
   localStateIndex,
   openLocalState,
 } from '../../../storage/data-dir/storage.ts';
-import type { OfflineSourceOptions, OpenOfflineSource } from '../../source/source.ts';
-import type { ReplicationEnd, RetireResult } from '../../source/stream.ts';
+import type { OfflineSourceOptions, OpenOfflineSource } from '../../source-api/source.ts';
+import type { ReplicationEnd, RetireResult } from '../../source-api/stream.ts';
 import { evaluateRevision } from './entry-codec.ts';
 import { EntryLog, type RevisionEntry } from './entry-log.ts';
 import { readWatchState } from './state-file.ts';

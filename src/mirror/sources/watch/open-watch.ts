@@ -17,7 +17,7 @@ import { toId } from '../../../etcd/client/int64.ts';
 import type { IdentifySource } from '../../../server/find-cluster-id.ts';
 import type { DataDir } from '../../../storage/data-dir/data-dir.ts';
 import { type LocalState, localStateIndex } from '../../../storage/data-dir/storage.ts';
-import type { Connection } from '../../source/buffered-source.ts';
+import type { Connection } from '../../source-api/buffered-source.ts';
 import { EntryLog } from './entry-log.ts';
 import { observeSource } from './observe-source.ts';
 import type { WatchResources } from './resources.ts';

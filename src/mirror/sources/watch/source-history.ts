@@ -6,7 +6,7 @@ import { divided } from '../../../clusters/majority/majority.ts';
 import { readsOf } from '../../../clusters/majority/newest-keys.ts';
 import { findLogStartConflict } from '../../../clusters/overwrite/history.ts';
 import { readHeader } from '../../../etcd/client/header.ts';
-import type { SourceConsumer } from '../../source/stream.ts';
+import type { SourceConsumer } from '../../source-api/stream.ts';
 import { type Observation, updateHistoryRecord } from './history-evidence.ts';
 import { observeSource, RECHECK_MS } from './observe-source.ts';
 import type { WatchResources } from './resources.ts';

@@ -1,6 +1,6 @@
 import { sourceCluster } from '../../../clusters/cluster.ts';
 import { IndependentDriver } from '../../independent/independent-driver.ts';
-import type { Source } from '../../source/source.ts';
+import type { Source } from '../../source-api/source.ts';
 import { openOfflineWatch } from './offline-source.ts';
 import {
   identifyByClientUrls,

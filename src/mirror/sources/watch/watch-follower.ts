@@ -2,7 +2,7 @@ import { SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
 import type { KeyRange } from '../../../base/model/ranges.ts';
 import { Condition } from '../../../base/util/condition.ts';
 import { pause } from '../../../base/util/pause.ts';
-import type { SnapshotReadProgress, SourceConsumer } from '../../source/stream.ts';
+import type { SnapshotReadProgress, SourceConsumer } from '../../source-api/stream.ts';
 import type { SnapshotSummary } from './build-snapshot.ts';
 import { DatabaseCopy, isWholeKeyspace } from './database-copy.ts';
 import { isFirstCopyPending, KeyComparison } from './key-comparison.ts';

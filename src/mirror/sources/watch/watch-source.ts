@@ -23,7 +23,7 @@ import type {
   SourceEntries,
   SourceStream,
   StreamIdentity,
-} from '../../source/stream.ts';
+} from '../../source-api/stream.ts';
 import { evaluateRevision } from './entry-codec.ts';
 import type { RevisionEntry } from './entry-log.ts';
 import { LeaseAuthPoller } from './lease-auth-poller.ts';

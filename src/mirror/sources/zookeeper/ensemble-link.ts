@@ -3,7 +3,7 @@ import { SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
 import { pause } from '../../../base/util/pause.ts';
 import { retry } from '../../../base/util/retry.ts';
 import type { RunContext } from '../../../config/context.ts';
-import type { SnapshotReadProgress } from '../../source/stream.ts';
+import type { SnapshotReadProgress } from '../../source-api/stream.ts';
 import { DigestPolicy } from './digest-policy.ts';
 import { NodeBatchEntry, TransactionEntry, type ZooKeeperEntry } from './entries.ts';
 import { BrokenHistoryError, History } from './history.ts';

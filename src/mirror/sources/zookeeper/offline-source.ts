@@ -3,7 +3,7 @@ import {
   localStateIndex,
   openLocalState,
 } from '../../../storage/data-dir/storage.ts';
-import type { OpenOfflineSource } from '../../source/source.ts';
+import type { OpenOfflineSource } from '../../source-api/source.ts';
 
 /**
  * Opens the data directory for a promotion that does not follow the ensemble, usually because it is

@@ -6,7 +6,7 @@ import { loadLogin, tlsFilesOf } from '../../../config/load.ts';
 import type { Config } from '../../../config/options.ts';
 import type { IdentifySource } from '../../../server/find-cluster-id.ts';
 import type { LocalState } from '../../../storage/data-dir/storage.ts';
-import type { Connection } from '../../source/buffered-source.ts';
+import type { Connection } from '../../source-api/buffered-source.ts';
 import { ClientPort } from './client-port.ts';
 import type { Address } from './connection.ts';
 import { QuorumPort } from './quorum-port.ts';

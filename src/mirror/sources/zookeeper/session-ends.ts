@@ -1,6 +1,6 @@
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { StateReader } from '../../../base/model/changes.ts';
-import type { LeaseEndReader } from '../../source/stream.ts';
+import type { LeaseEndReader } from '../../source-api/stream.ts';
 import type { ZooKeeperEntry } from './entries.ts';
 
 /**

@@ -1,5 +1,5 @@
 import { IndependentDriver } from '../../independent/independent-driver.ts';
-import type { Source } from '../../source/source.ts';
+import type { Source } from '../../source-api/source.ts';
 import { checkWithEnsemble } from './check/ensemble-check.ts';
 import { openOfflineEnsemble } from './offline-source.ts';
 import { identifyEnsemble, openZooKeeper } from './open-zookeeper.ts';

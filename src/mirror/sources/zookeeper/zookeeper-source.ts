@@ -28,7 +28,7 @@ import type {
   SourceEntries,
   SourceStream,
   StreamIdentity,
-} from '../../source/stream.ts';
+} from '../../source-api/stream.ts';
 import { findDestinationDivergence } from './destination-divergence.ts';
 import { EnsembleLink } from './ensemble-link.ts';
 import type { ZooKeeperEntry } from './entries.ts';

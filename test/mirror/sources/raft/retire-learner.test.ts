@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { SyncerError } from '../../../../src/base/errors/errors.ts';
 import { createLogger } from '../../../../src/base/logger.ts';
 import { type GivenFlags, loadConfig } from '../../../../src/config/load.ts';
-import type { RetireResult } from '../../../../src/mirror/source/stream.ts';
+import type { RetireResult } from '../../../../src/mirror/source-api/stream.ts';
 import {
   type LearnerConnection,
   retireLearner,

@@ -6,7 +6,7 @@ import { decodePayload } from '../../../../etcd/wire/internal-raft-request.ts';
 import { type Entry, EntryType } from '../../../../etcd/wire/types.ts';
 import type { SegmentedLog } from '../../../../storage/log/segmented-log.ts';
 import type { State } from '../../../../storage/state/state.ts';
-import type { LeaseEndReader, SourceEntries } from '../../../source/stream.ts';
+import type { LeaseEndReader, SourceEntries } from '../../../source-api/stream.ts';
 import type { AmbiguityResolver } from './ambiguity-resolver.ts';
 import { ReadAhead } from './read-ahead.ts';
 

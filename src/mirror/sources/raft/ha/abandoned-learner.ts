@@ -26,7 +26,7 @@ import { ReplacedLearners } from '../../../../storage/data-dir/replaced-learners
 import { formatId } from '../../../../transport/peer-http.ts';
 import { verifyPeerUrls } from '../../../../transport/verify-peer-urls.ts';
 import type { LearnerRecord } from '../../../ha/learner-record.ts';
-import type { LearnerReplacement } from '../../../source/driver.ts';
+import type { LearnerReplacement } from '../../../source-api/driver.ts';
 
 /** Long enough for the holder to restart, since a replacement changes the source's members. */
 const SILENCE_MS = 10_000;

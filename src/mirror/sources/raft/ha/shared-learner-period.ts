@@ -18,7 +18,7 @@ import type { SegmentedLog } from '../../../../storage/log/segmented-log.ts';
 import type { Leadership } from '../../../ha/leadership.ts';
 import type { HandOver } from '../../../ha/learner-record.ts';
 import { localRehearsal } from '../../../rehearsal/local-record.ts';
-import type { ActivePeriod } from '../../../source/driver.ts';
+import type { ActivePeriod } from '../../../source-api/driver.ts';
 import {
   acquireSharedLearner,
   handOverLearner,

@@ -26,7 +26,7 @@ import {
 } from '../../../../learner/self-check/items.ts';
 import { type Question, Sampler } from '../../../../learner/self-check/sampler.ts';
 import type { State } from '../../../../storage/state/state.ts';
-import type { Comparison } from '../../../source/stream.ts';
+import type { Comparison } from '../../../source-api/stream.ts';
 import { type ExpectedKeys, expectKeys } from './expected-keys.ts';
 
 const COPY = "etcd-syncer's copy";

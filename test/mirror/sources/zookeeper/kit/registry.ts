@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import type { Registry } from '../../../source/registries.ts';
+import type { Registry } from '../../../source-api/registries.ts';
 import { Ensemble, type FollowAs } from './ensemble.ts';
 import { Shell } from './java-client.ts';
 

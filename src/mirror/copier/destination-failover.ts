@@ -1,21 +1,21 @@
-import { errorText, SyncerError } from '../base/errors/errors.ts';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import {
   type ByteString,
   EMPTY_BYTES,
   fromByteString,
   utf8ToByteString,
-} from '../base/model/bytes.ts';
-import { orAborted } from '../base/util/or-aborted.ts';
-import { withTimeout } from '../base/util/pause.ts';
-import { retry } from '../base/util/retry.ts';
-import { shellQuote } from '../base/util/shell-quote.ts';
-import { checkpointKey, decodeCheckpoint, filterHash } from '../checkpoint/checkpoint.ts';
-import { LEARNER_SUFFIX } from '../checkpoint/copies.ts';
-import { DESTINATION_FAILOVER_WRITER, isOpened } from '../checkpoint/stage.ts';
-import type { Checkpoint } from '../checkpoint/types.ts';
-import { destinationCluster } from '../clusters/cluster.ts';
-import { type Answer, failedRead, no, YES } from '../clusters/overwrite/answer.ts';
-import { transition } from '../clusters/overwrite/transition.ts';
+} from '../../base/model/bytes.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
+import { withTimeout } from '../../base/util/pause.ts';
+import { retry } from '../../base/util/retry.ts';
+import { shellQuote } from '../../base/util/shell-quote.ts';
+import { checkpointKey, decodeCheckpoint, filterHash } from '../../checkpoint/checkpoint.ts';
+import { LEARNER_SUFFIX } from '../../checkpoint/copies.ts';
+import { DESTINATION_FAILOVER_WRITER, isOpened } from '../../checkpoint/stage.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
+import { destinationCluster } from '../../clusters/cluster.ts';
+import { type Answer, failedRead, no, YES } from '../../clusters/overwrite/answer.ts';
+import { transition } from '../../clusters/overwrite/transition.ts';
 import {
   type Demotion,
   type DestinationFailover,
@@ -24,23 +24,23 @@ import {
   findPromotion,
   isPromotedFrom,
   type OwnCheckpoint,
-} from '../clusters/primary/destination-failover.ts';
-import { OtherPairsReader } from '../clusters/primary/other-pairs.ts';
-import { PairPoller } from '../clusters/primary/pair-poller.ts';
-import type { Context } from '../config/context.ts';
-import { keyFilterOf } from '../config/key-filter.ts';
-import { describeDemotion } from '../contract/status/copier-status.ts';
-import { urlOf } from '../etcd/client/endpoint-url.ts';
-import type { EtcdClient } from '../etcd/client/etcd-client.ts';
-import { unlessDenied } from '../etcd/client/grpc-errors.ts';
-import { toNumber } from '../etcd/client/int64.ts';
-import { Writer } from '../etcd/wire/cursor.ts';
-import { writeDeleteOp, writeModCompare, writePutOp } from '../etcd/wire/txn-encode.ts';
-import { LastCheckpoint } from './guards/last-checkpoint.ts';
-import { leaderKey } from './ha/leader-key.ts';
-import { encodeLearnerRecord, tryDecodeLearnerRecord } from './ha/learner-record.ts';
+} from '../../clusters/primary/destination-failover.ts';
+import { OtherPairsReader } from '../../clusters/primary/other-pairs.ts';
+import { PairPoller } from '../../clusters/primary/pair-poller.ts';
+import type { Context } from '../../config/context.ts';
+import { keyFilterOf } from '../../config/key-filter.ts';
+import { describeDemotion } from '../../contract/status/copier-status.ts';
+import { urlOf } from '../../etcd/client/endpoint-url.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
+import { toNumber } from '../../etcd/client/int64.ts';
+import { Writer } from '../../etcd/wire/cursor.ts';
+import { writeDeleteOp, writeModCompare, writePutOp } from '../../etcd/wire/txn-encode.ts';
+import { LastCheckpoint } from '../guards/last-checkpoint.ts';
+import { leaderKey } from '../ha/leader-key.ts';
+import { encodeLearnerRecord, tryDecodeLearnerRecord } from '../ha/learner-record.ts';
 import { planDestinationFailover } from './plan-destination-failover.ts';
-import type { DestinationFacts } from './writer/validate-checkpoint.ts';
+import type { DestinationFacts } from '../writer/validate-checkpoint.ts';
 
 const POLL_MS = 3_000;
 const EARLY_TIMEOUT_MS = 2_000;

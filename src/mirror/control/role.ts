@@ -1,13 +1,13 @@
-import { needsNewLearner } from '../base/errors/codes/learner.ts';
+import { needsNewLearner } from '../../base/errors/codes/learner.ts';
 import {
   ERROR_CODES,
   type ErrorCode,
   isAboutDestination,
   isAboutSource,
   isFatalSourceError,
-} from '../base/errors/error-codes.ts';
-import { isDiskFull, SyncerError } from '../base/errors/errors.ts';
-import type { Phase } from '../contract/status/phase.ts';
+} from '../../base/errors/error-codes.ts';
+import { isDiskFull, SyncerError } from '../../base/errors/errors.ts';
+import type { Phase } from '../../contract/status/phase.ts';
 
 /*
  * Decides what a process in mirror mode does next. Pure: role-loop.ts carries it out.

@@ -1,11 +1,11 @@
-import type { Metrics } from '../base/metrics.ts';
-import { countEntriesBetween } from '../base/model/position.ts';
-import { ownsAllKeys } from '../checkpoint/scope.ts';
-import type { ModeStatus } from '../server/status/build-status.ts';
-import { secondsOf } from '../server/status/figures.ts';
-import type { Traffic } from '../server/status/history.ts';
-import { revisionVerdictOf } from './guards/revisions.ts';
-import type { Pipeline } from './pipeline/pipeline.ts';
+import type { Metrics } from '../../base/metrics.ts';
+import { countEntriesBetween } from '../../base/model/position.ts';
+import { ownsAllKeys } from '../../checkpoint/scope.ts';
+import type { ModeStatus } from '../../server/status/build-status.ts';
+import { secondsOf } from '../../server/status/figures.ts';
+import type { Traffic } from '../../server/status/history.ts';
+import { revisionVerdictOf } from '../guards/revisions.ts';
+import type { Pipeline } from '../pipeline/pipeline.ts';
 
 /*
  * Turns the running pipeline into the figures of /status and the metrics. An entry passes these

@@ -8,7 +8,7 @@ import type {
   SourceConsumer,
   SourceEntries,
   SourceStream,
-} from '../../../src/mirror/source/stream.ts';
+} from '../../../src/mirror/source-api/stream.ts';
 import { EMPTY_STATUS } from '../../../src/server/status/build-status.ts';
 
 export const NOOP_CLUSTER = 0x900bn;

@@ -3,7 +3,7 @@ import type { Applied } from '../../../src/base/model/changes.ts';
 import { keyFilterOf } from '../../../src/config/key-filter.ts';
 import { loadConfig } from '../../../src/config/load.ts';
 import type { Request } from '../../../src/etcd/wire/types.ts';
-import { mayBeReplicated, replicatedKeyOf } from '../../../src/mirror/source/write-scope.ts';
+import { mayBeReplicated, replicatedKeyOf } from '../../../src/mirror/source-api/write-scope.ts';
 
 const filter = keyFilterOf(loadConfig({ prefix: '/shop/', excludePrefix: '/shop/tmp/' }, {}));
 const put = (key: string) => ({ kind: 'put', key });

@@ -1,28 +1,28 @@
-import { EMPTY_BYTES, fromByteString, utf8ToByteString } from '../base/model/bytes.ts';
-import { orAborted } from '../base/util/or-aborted.ts';
-import { checkpointKey, readCheckpoint, tryDecodeCheckpoint } from '../checkpoint/checkpoint.ts';
-import { ownsAllKeys } from '../checkpoint/scope.ts';
-import { FAILBACK_WRITER, isOpened } from '../checkpoint/stage.ts';
-import type { Checkpoint } from '../checkpoint/types.ts';
-import { isActive } from '../checkpoint/upstream.ts';
-import { destinationCluster } from '../clusters/cluster.ts';
-import type { Context } from '../config/context.ts';
-import type { OldSourceStatus } from '../contract/status/old-source-status.ts';
-import type { EtcdClient } from '../etcd/client/etcd-client.ts';
-import { unlessDenied } from '../etcd/client/grpc-errors.ts';
-import { toNumber } from '../etcd/client/int64.ts';
-import { EtcdObserver } from '../old-source/etcd-observer.ts';
-import type { FindOldSource, OldSourceObserver } from '../old-source/monitor.ts';
+import { EMPTY_BYTES, fromByteString, utf8ToByteString } from '../../base/model/bytes.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
+import { checkpointKey, readCheckpoint, tryDecodeCheckpoint } from '../../checkpoint/checkpoint.ts';
+import { ownsAllKeys } from '../../checkpoint/scope.ts';
+import { FAILBACK_WRITER, isOpened } from '../../checkpoint/stage.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
+import { isActive } from '../../checkpoint/upstream.ts';
+import { destinationCluster } from '../../clusters/cluster.ts';
+import type { Context } from '../../config/context.ts';
+import type { OldSourceStatus } from '../../contract/status/old-source-status.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
+import { toNumber } from '../../etcd/client/int64.ts';
+import { EtcdObserver } from '../../old-source/etcd-observer.ts';
+import type { FindOldSource, OldSourceObserver } from '../../old-source/monitor.ts';
 import {
   type PromotedCluster,
   promotedWriteTimes,
   resumeWrites,
   watchPromoted,
-} from '../old-source/promoted-writes.ts';
-import type { ModeContext } from '../server/mode.ts';
-import { timeOf } from './guards/latest-failback.ts';
-import { readQuota } from './pipeline/read-quota.ts';
-import type { IsAnswering } from './source/source.ts';
+} from '../../old-source/promoted-writes.ts';
+import type { ModeContext } from '../../server/mode.ts';
+import { timeOf } from '../guards/latest-failback.ts';
+import { readQuota } from '../pipeline/read-quota.ts';
+import type { IsAnswering } from '../source-api/source.ts';
 
 /** Each probe leaves a line in the server's log. */
 const ENSEMBLE_POLL_MS = 15_000;

@@ -1,9 +1,9 @@
-import type { SyncerError } from '../base/errors/errors.ts';
-import { refusalIn } from '../base/errors/state-table.ts';
-import { type CommandForm, promotionForm } from '../base/model/commands.ts';
-import type { PromotionRequest } from '../contract/promotion/types.ts';
-import type { HaStatus } from '../contract/status/ha-status.ts';
-import { ROLES } from './guards/state-table.ts';
+import type { SyncerError } from '../../base/errors/errors.ts';
+import { refusalIn } from '../../base/errors/state-table.ts';
+import { type CommandForm, promotionForm } from '../../base/model/commands.ts';
+import type { PromotionRequest } from '../../contract/promotion/types.ts';
+import type { HaStatus } from '../../contract/status/ha-status.ts';
+import { ROLES } from '../guards/state-table.ts';
 import type { Role } from './role.ts';
 
 export interface AdmissionFacts {
@@ -30,7 +30,7 @@ export function admit(
   return findRefusal(role, promotionForm(request), facts) ?? (canRun ? 'run' : 'wait');
 }
 
-/** Looks a command up in the instance's row of guards/state-table.ts. */
+/** Looks a command up in the instance's row of ../guards/state-table.ts. */
 export function findRefusal(
   role: Role,
   form: CommandForm,

@@ -1,4 +1,4 @@
-import { type SyncerError, toSyncerError } from '../base/errors/errors.ts';
+import { type SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import {
   type Event,
   type Facts,

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import type { ErrorCode } from '../../src/base/errors/error-codes.ts';
-import { SyncerError } from '../../src/base/errors/errors.ts';
-import type { Event, Facts } from '../../src/mirror/role.ts';
-import { type Outcome, RoleLoop } from '../../src/mirror/role-loop.ts';
-import { FACTS } from './role-facts.ts';
+import type { ErrorCode } from '../../../src/base/errors/error-codes.ts';
+import { SyncerError } from '../../../src/base/errors/errors.ts';
+import type { Event, Facts } from '../../../src/mirror/control/role.ts';
+import { type Outcome, RoleLoop } from '../../../src/mirror/control/role-loop.ts';
+import { FACTS } from '../role-facts.ts';
 
 /** What happens during one role. */
 interface Step {

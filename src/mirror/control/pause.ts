@@ -1,14 +1,14 @@
 import { existsSync } from 'node:fs';
-import type { ErrorCode } from '../base/errors/error-codes.ts';
-import { errorText, type SyncerError } from '../base/errors/errors.ts';
-import { backoffMs } from '../base/util/backoff.ts';
-import { withTimeout } from '../base/util/pause.ts';
-import { DESTINATION_FAILOVER_WRITER } from '../checkpoint/stage.ts';
-import type { Checkpoint } from '../checkpoint/types.ts';
-import type { ModeContext } from '../server/mode.ts';
-import { SpaceWait } from '../storage/data-dir/space-wait.ts';
-import { State } from '../storage/state/state.ts';
-import { LeaseHold } from './guards/lease-hold.ts';
+import type { ErrorCode } from '../../base/errors/error-codes.ts';
+import { errorText, type SyncerError } from '../../base/errors/errors.ts';
+import { backoffMs } from '../../base/util/backoff.ts';
+import { withTimeout } from '../../base/util/pause.ts';
+import { DESTINATION_FAILOVER_WRITER } from '../../checkpoint/stage.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
+import type { ModeContext } from '../../server/mode.ts';
+import { SpaceWait } from '../../storage/data-dir/space-wait.ts';
+import { State } from '../../storage/state/state.ts';
+import { LeaseHold } from '../guards/lease-hold.ts';
 import type { PauseStep } from './role.ts';
 
 /** Exponential back-off between attempts, similar to a supervisor's. */

@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
-import { checkPrefixes } from '../../../src/mirror/source/unmatched-prefixes.ts';
+import { checkPrefixes } from '../../../src/mirror/source-api/unmatched-prefixes.ts';
 import { Pair } from '../../kit/pair.ts';
 import { Program } from '../../kit/program.ts';
 import { until } from '../../kit/until.ts';

@@ -1,14 +1,14 @@
-import { SyncerError } from '../base/errors/errors.ts';
-import { fromByteString, utf8ToByteString } from '../base/model/bytes.ts';
-import { mayOverlap } from '../checkpoint/scope.ts';
-import { isActive } from '../checkpoint/upstream.ts';
-import { destinationCluster } from '../clusters/cluster.ts';
-import { keyFilterOf } from '../config/key-filter.ts';
-import type { EtcdClient } from '../etcd/client/etcd-client.ts';
-import type { ModeContext } from '../server/mode.ts';
-import { findInstance } from './promote/standby-only/find-instance.ts';
-import { readRecord } from './promote/standby-only/record.ts';
-import { hasOtherFilter } from './writer/seeding/on-nonempty.ts';
+import { SyncerError } from '../../base/errors/errors.ts';
+import { fromByteString, utf8ToByteString } from '../../base/model/bytes.ts';
+import { mayOverlap } from '../../checkpoint/scope.ts';
+import { isActive } from '../../checkpoint/upstream.ts';
+import { destinationCluster } from '../../clusters/cluster.ts';
+import { keyFilterOf } from '../../config/key-filter.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import type { ModeContext } from '../../server/mode.ts';
+import { findInstance } from '../promote/standby-only/find-instance.ts';
+import { readRecord } from '../promote/standby-only/record.ts';
+import { hasOtherFilter } from '../writer/seeding/on-nonempty.ts';
 
 /**
  * Throws DEST_NOT_EMPTY rather than let a new service take the checkpoint of a pair that replicates

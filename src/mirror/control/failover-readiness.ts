@@ -1,23 +1,23 @@
-import { errorText, SyncerError } from '../base/errors/errors.ts';
-import { promotionOf } from '../checkpoint/stage.ts';
-import { destinationCluster } from '../clusters/cluster.ts';
-import { PairAccess } from '../clusters/primary/pair-access.ts';
-import { keyFilterOf } from '../config/key-filter.ts';
-import type { PromotionIssue } from '../contract/promotion/issues.ts';
-import { findOptionBlockers } from '../contract/promotion/option-blockers.ts';
-import { failoverWith, storedOptions } from '../contract/promotion/options.ts';
-import type { PromotionRequest } from '../contract/promotion/types.ts';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { promotionOf } from '../../checkpoint/stage.ts';
+import { destinationCluster } from '../../clusters/cluster.ts';
+import { PairAccess } from '../../clusters/primary/pair-access.ts';
+import { keyFilterOf } from '../../config/key-filter.ts';
+import type { PromotionIssue } from '../../contract/promotion/issues.ts';
+import { findOptionBlockers } from '../../contract/promotion/option-blockers.ts';
+import { failoverWith, storedOptions } from '../../contract/promotion/options.ts';
+import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import {
   blockedBy,
   CAN_FAIL_OVER,
   type FailoverStatus,
   undecided,
-} from '../contract/status/failover-status.ts';
-import type { EtcdClient } from '../etcd/client/etcd-client.ts';
-import type { ModeContext } from '../server/mode.ts';
-import { Poll } from '../server/status/probes/poll.ts';
-import { requireRoomForRecords } from '../storage/data-dir/write-check.ts';
-import type { Pipeline } from './pipeline/pipeline.ts';
+} from '../../contract/status/failover-status.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import type { ModeContext } from '../../server/mode.ts';
+import { Poll } from '../../server/status/probes/poll.ts';
+import { requireRoomForRecords } from '../../storage/data-dir/write-check.ts';
+import type { Pipeline } from '../pipeline/pipeline.ts';
 import {
   assessCopy,
   assessSource,
@@ -26,9 +26,9 @@ import {
   readStandby,
   requireCheckpoint,
   sampleCopy,
-} from './promote/standby-facts.ts';
-import { findChainBlocker, findFailoverBlocker } from './promote/verdict.ts';
-import { type InspectedRehearsal, inspectRehearsal } from './rehearsal/inspect.ts';
+} from '../promote/standby-facts.ts';
+import { findChainBlocker, findFailoverBlocker } from '../promote/verdict.ts';
+import { type InspectedRehearsal, inspectRehearsal } from '../rehearsal/inspect.ts';
 
 const POLL_MS = 3_000;
 /** Longer, because each check is an entry in the standby's raft log. */

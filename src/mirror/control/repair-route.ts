@@ -1,10 +1,10 @@
-import { SyncerError } from '../base/errors/errors.ts';
-import { RequestError, readJson, replyJson } from '../base/http/reply.ts';
-import type { ByteString } from '../base/model/bytes.ts';
-import { MAX_REPAIRS, REPAIR_PATH, type RepairResponse } from '../check/repair-request.ts';
-import type { Route } from '../server/http/routes.ts';
-import type { Pipeline } from './pipeline/pipeline.ts';
-import type { RepairReport, RepairRequest } from './writer/repair.ts';
+import { SyncerError } from '../../base/errors/errors.ts';
+import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
+import { MAX_REPAIRS, REPAIR_PATH, type RepairResponse } from '../../check/repair-request.ts';
+import type { Route } from '../../server/http/routes.ts';
+import type { Pipeline } from '../pipeline/pipeline.ts';
+import type { RepairReport, RepairRequest } from '../writer/repair.ts';
 
 /** A key can be as large as an etcd request. */
 const MAX_BODY_BYTES = 4 * 1024 * 1024;

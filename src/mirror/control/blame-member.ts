@@ -1,7 +1,7 @@
-import { SyncerError } from '../base/errors/errors.ts';
-import { destinationCluster } from '../clusters/cluster.ts';
-import type { Context } from '../config/context.ts';
-import { findDifferingEndpoints } from './promote/differing-endpoints.ts';
+import { SyncerError } from '../../base/errors/errors.ts';
+import { destinationCluster } from '../../clusters/cluster.ts';
+import type { Context } from '../../config/context.ts';
+import { findDifferingEndpoints } from '../promote/differing-endpoints.ts';
 
 /**
  * Returns the error to report for a failure of replication. A member that has lost a write looks like a
