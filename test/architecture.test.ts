@@ -22,7 +22,7 @@ const FOLDERS = [
   'transport',
   'config',
   'clusters',
-  'applications',
+  'client-apps',
   'contract',
   'download',
   'server',
@@ -212,7 +212,7 @@ test('no source imports another', () => {
 
 test("only the raft source and replica mode use the learner's folders", () => {
   const isNeutral = (file: string): boolean =>
-    /^(config|clusters|applications|contract|server|preflight|download|old-source|check|modes|mirror\/(?!sources\/raft))/.test(
+    /^(config|clusters|client-apps|contract|server|preflight|download|old-source|check|modes|mirror\/(?!sources\/raft))/.test(
       file,
     );
   expect(imports((from, to) => isNeutral(from) && LEARNER_ONLY.includes(folderOf(to)))).toEqual([]);

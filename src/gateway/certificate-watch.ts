@@ -1,5 +1,5 @@
-import { compareCertificates, type MemberTls } from '../applications/certificates/compare.ts';
-import { type ClusterAccess, observeMembers } from '../applications/certificates/observe.ts';
+import { compareCertificates, type MemberTls } from '../client-apps/certificates/compare.ts';
+import { type ClusterAccess, observeMembers } from '../client-apps/certificates/observe.ts';
 import { errorText } from '../base/errors/errors.ts';
 import {
   type CertificateExpiry,

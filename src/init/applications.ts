@@ -1,8 +1,8 @@
 import { isUtf8 } from 'node:buffer';
-import { SUGGESTED_GRACE_SECONDS } from '../applications/inherited-leases/grace.ts';
-import type { KeyGroup } from '../applications/survey/leased-keys.ts';
-import type { ClientSurvey } from '../applications/survey/survey.ts';
-import { mayBeSimple } from '../applications/survey/tokens.ts';
+import { SUGGESTED_GRACE_SECONDS } from '../client-apps/inherited-leases/grace.ts';
+import type { KeyGroup } from '../client-apps/survey/leased-keys.ts';
+import type { ClientSurvey } from '../client-apps/survey/survey.ts';
+import { mayBeSimple } from '../client-apps/survey/tokens.ts';
 import { fromByteString } from '../base/model/bytes.ts';
 import { formatCount } from '../base/util/units.ts';
 import type { Config } from '../config/options.ts';

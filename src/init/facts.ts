@@ -1,5 +1,5 @@
-import type { ClientSurvey } from '../applications/survey/survey.ts';
-import type { TokenKind } from '../applications/survey/tokens.ts';
+import type { ClientSurvey } from '../client-apps/survey/survey.ts';
+import type { TokenKind } from '../client-apps/survey/tokens.ts';
 import type { PrimaryRecord } from '../clusters/primary/record.ts';
 import type { OptionPrefix } from '../config/load.ts';
 import type { Config } from '../config/options.ts';

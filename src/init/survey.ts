@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { hasKubernetesKeys, KUBERNETES_PREFIX } from '../applications/kubernetes.ts';
-import { detectManager } from '../applications/manager.ts';
-import { surveyClients } from '../applications/survey/survey.ts';
-import { readTokenKind } from '../applications/survey/tokens.ts';
+import { hasKubernetesKeys, KUBERNETES_PREFIX } from '../client-apps/kubernetes.ts';
+import { detectManager } from '../client-apps/manager.ts';
+import { surveyClients } from '../client-apps/survey/survey.ts';
+import { readTokenKind } from '../client-apps/survey/tokens.ts';
 import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import { NEW_AUTH_STATE } from '../base/model/auth.ts';

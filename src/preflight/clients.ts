@@ -1,9 +1,9 @@
-import { observePair } from '../applications/certificates/client-trust.ts';
-import { compareServerCertificates } from '../applications/certificates/compare.ts';
-import { assessClientTrust, type ClientTrust } from '../applications/certificates/rejection.ts';
-import { hasEncryptedSecrets, hasKubernetesKeys } from '../applications/kubernetes.ts';
-import { detectManager } from '../applications/manager.ts';
-import { ignoresTokens, tryPrimaryToken } from '../applications/survey/try-token.ts';
+import { observePair } from '../client-apps/certificates/client-trust.ts';
+import { compareServerCertificates } from '../client-apps/certificates/compare.ts';
+import { assessClientTrust, type ClientTrust } from '../client-apps/certificates/rejection.ts';
+import { hasEncryptedSecrets, hasKubernetesKeys } from '../client-apps/kubernetes.ts';
+import { detectManager } from '../client-apps/manager.ts';
+import { ignoresTokens, tryPrimaryToken } from '../client-apps/survey/try-token.ts';
 import { type Finding, ok, skipped, unknown, unread, warning } from '../base/errors/finding.ts';
 import { sourceCluster } from '../clusters/cluster.ts';
 import type { Context } from '../config/context.ts';

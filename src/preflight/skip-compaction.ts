@@ -1,4 +1,4 @@
-import { hasKubernetesKeys } from '../applications/kubernetes.ts';
+import { hasKubernetesKeys } from '../client-apps/kubernetes.ts';
 import { type Finding, unread, warning } from '../base/errors/finding.ts';
 import { sourceCluster } from '../clusters/cluster.ts';
 import type { Context } from '../config/context.ts';

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import type { observeMembers } from '../../src/applications/certificates/observe.ts';
+import type { observeMembers } from '../../src/client-apps/certificates/observe.ts';
 import { CertificateWatch, CHECK_INTERVAL_MS } from '../../src/gateway/certificate-watch.ts';
 import { useFakeClock } from '../kit/clock.ts';
 

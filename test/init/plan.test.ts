@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { classifyLeasedKeys } from '../../src/applications/survey/leased-keys.ts';
+import { classifyLeasedKeys } from '../../src/client-apps/survey/leased-keys.ts';
 import type { ByteString } from '../../src/base/model/bytes.ts';
 import { loadConfig } from '../../src/config/load.ts';
 import { configText } from '../../src/init/config-text.ts';

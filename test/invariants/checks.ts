@@ -178,7 +178,7 @@ const FINDINGS: Rows<Exclude<CheckName, Advice | FailbackCheck>> = {
   'limit of operations': [LOWER_LIMITS],
   'limit of bytes': [LOWER_LIMITS, USABLE_STANDBY],
   'client trust': [test('init/init.etcd.test.ts', "a standby's lesser certificate")],
-  tokens: [test('applications/survey/try-token.etcd.test.ts', "a replica's standby with %s")],
+  tokens: [test('client-apps/survey/try-token.etcd.test.ts', "a replica's standby with %s")],
   Kubernetes: [test('preflight/clients.etcd.test.ts', 'its encryption need attention')],
   direction: [REPLICA_FAULTS],
   forwarding: [REPLICA_FAULTS],

@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { isExclusive, useOf } from '../../applications/survey/leased-keys.ts';
-import { sampleOf } from '../../applications/survey/sample-values.ts';
+import { isExclusive, useOf } from '../../client-apps/survey/leased-keys.ts';
+import { sampleOf } from '../../client-apps/survey/sample-values.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { DEFAULT_ROOT, inNamespace } from '../../history/kubernetes.ts';

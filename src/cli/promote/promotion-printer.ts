@@ -1,4 +1,4 @@
-import { describeGrace, type LeaseCounts } from '../../applications/inherited-leases/report.ts';
+import { describeGrace, type LeaseCounts } from '../../client-apps/inherited-leases/report.ts';
 import type { Logger } from '../../base/logger.ts';
 import { startTask, type Task } from '../../base/tasks.ts';
 import { printable } from '../../base/util/printable.ts';

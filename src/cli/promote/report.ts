@@ -1,4 +1,4 @@
-import { describeGrace, leaseRows } from '../../applications/inherited-leases/report.ts';
+import { describeGrace, leaseRows } from '../../client-apps/inherited-leases/report.ts';
 import { isAboutDestination, isErrorCode } from '../../base/errors/error-codes.ts';
 import { countEntriesBetween } from '../../base/model/position.ts';
 import { printable } from '../../base/util/printable.ts';

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { KUBERNETES_KEYS } from '../../applications/kubernetes.ts';
+import { KUBERNETES_KEYS } from '../../client-apps/kubernetes.ts';
 import { errorText } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';

@@ -1,4 +1,4 @@
-import type { LeaseReport } from '../../applications/inherited-leases/report.ts';
+import type { LeaseReport } from '../../client-apps/inherited-leases/report.ts';
 import type { PromotionStep } from '../../base/model/promotion-step.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
 import { formatCount } from '../../base/util/units.ts';

@@ -1,4 +1,4 @@
-import type { InheritedLeasesStatus } from '../../applications/inherited-leases/status.ts';
+import type { InheritedLeasesStatus } from '../../client-apps/inherited-leases/status.ts';
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import type { Configuration } from '../../base/model/configuration.ts';
 import { formatCountOf, formatSeconds, formatTime } from '../../base/util/units.ts';

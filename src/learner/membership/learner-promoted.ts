@@ -1,4 +1,4 @@
-import { detectManager } from '../../applications/manager.ts';
+import { detectManager } from '../../client-apps/manager.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { ownEndpoints } from '../../clusters/identity.ts';
 import type { LearnerConfig } from '../../config/options/learner.ts';

@@ -1,4 +1,4 @@
-import { detectManager } from '../../applications/manager.ts';
+import { detectManager } from '../../client-apps/manager.ts';
 import { isSourceAccessDenied } from '../../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { type Finding, failed, ok, skipped, warning } from '../../base/errors/finding.ts';

@@ -1,4 +1,4 @@
-import { isKubernetesObject, KUBERNETES_PREFIX } from '../../applications/kubernetes.ts';
+import { isKubernetesObject, KUBERNETES_PREFIX } from '../../client-apps/kubernetes.ts';
 import {
   type ByteString,
   fromByteString,

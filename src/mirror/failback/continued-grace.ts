@@ -1,6 +1,6 @@
-import { readHasGrace } from '../../applications/inherited-leases/grace.ts';
-import type { LeaseReport } from '../../applications/inherited-leases/report.ts';
-import { Grace } from '../../applications/inherited-leases/running-grace.ts';
+import { readHasGrace } from '../../client-apps/inherited-leases/grace.ts';
+import type { LeaseReport } from '../../client-apps/inherited-leases/report.ts';
+import { Grace } from '../../client-apps/inherited-leases/running-grace.ts';
 import { errorText } from '../../base/errors/errors.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import { retry } from '../../base/util/retry.ts';

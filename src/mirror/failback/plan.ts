@@ -1,4 +1,4 @@
-import { type GraceOptions, remainingGrace } from '../../applications/inherited-leases/grace.ts';
+import { type GraceOptions, remainingGrace } from '../../client-apps/inherited-leases/grace.ts';
 import { refusalIn } from '../../base/errors/state-table.ts';
 import { filterHash } from '../../checkpoint/checkpoint.ts';
 import { INITIAL_POLICY } from '../../checkpoint/policy.ts';

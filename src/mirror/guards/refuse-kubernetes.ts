@@ -1,4 +1,4 @@
-import { hasKubernetesKeys } from '../../applications/kubernetes.ts';
+import { hasKubernetesKeys } from '../../client-apps/kubernetes.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { kubernetesRefusal } from '../../contract/promotion/skip-compaction.ts';

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
-import { renewOnce } from '../../applications/inherited-leases/renewer.ts';
+import { renewOnce } from '../../client-apps/inherited-leases/renewer.ts';
 import { toSyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, fromByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';

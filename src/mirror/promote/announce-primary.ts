@@ -1,4 +1,4 @@
-import { hasKubernetesKeys } from '../../applications/kubernetes.ts';
+import { hasKubernetesKeys } from '../../client-apps/kubernetes.ts';
 import { toSyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';

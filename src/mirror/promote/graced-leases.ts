@@ -2,8 +2,8 @@ import {
   type GraceOptions,
   hasGrace,
   readHasGrace,
-} from '../../applications/inherited-leases/grace.ts';
-import { UNWATCHED_TTL } from '../../applications/inherited-leases/lease-watch.ts';
+} from '../../client-apps/inherited-leases/grace.ts';
+import { UNWATCHED_TTL } from '../../client-apps/inherited-leases/lease-watch.ts';
 import type { StateReader } from '../../base/model/changes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';

@@ -3,8 +3,8 @@ import {
   isNamedLikeLock,
   type LeasedKey,
   useOf,
-} from '../../applications/survey/leased-keys.ts';
-import { readValue, sampleValues } from '../../applications/survey/sample-values.ts';
+} from '../../client-apps/survey/leased-keys.ts';
+import { readValue, sampleValues } from '../../client-apps/survey/sample-values.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';

@@ -1,6 +1,6 @@
-import { remainingGrace } from '../../applications/inherited-leases/grace.ts';
-import type { LeaseReport } from '../../applications/inherited-leases/report.ts';
-import { Grace } from '../../applications/inherited-leases/running-grace.ts';
+import { remainingGrace } from '../../client-apps/inherited-leases/grace.ts';
+import type { LeaseReport } from '../../client-apps/inherited-leases/report.ts';
+import { Grace } from '../../client-apps/inherited-leases/running-grace.ts';
 import { errorText } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, startRepeating } from '../../base/util/pause.ts';

@@ -1,4 +1,4 @@
-import type { LeaseReport } from '../../applications/inherited-leases/report.ts';
+import type { LeaseReport } from '../../client-apps/inherited-leases/report.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { required } from '../../base/util/required.ts';

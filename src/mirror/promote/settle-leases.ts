@@ -1,5 +1,5 @@
-import type { LeaseCounts } from '../../applications/inherited-leases/report.ts';
-import { Grace } from '../../applications/inherited-leases/running-grace.ts';
+import type { LeaseCounts } from '../../client-apps/inherited-leases/report.ts';
+import { Grace } from '../../client-apps/inherited-leases/running-grace.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';

@@ -1,13 +1,13 @@
-import { logSettled, UNWATCHED_TTL } from '../../applications/inherited-leases/lease-watch.ts';
-import { nameLease } from '../../applications/inherited-leases/name-lease.ts';
+import { logSettled, UNWATCHED_TTL } from '../../client-apps/inherited-leases/lease-watch.ts';
+import { nameLease } from '../../client-apps/inherited-leases/name-lease.ts';
 import {
   type LeaseCounts,
   type LeaseReport,
   MAX_NAMED_LEASES,
   type NamedLease,
-} from '../../applications/inherited-leases/report.ts';
-import { Grace } from '../../applications/inherited-leases/running-grace.ts';
-import { isKubernetesLease } from '../../applications/kubernetes.ts';
+} from '../../client-apps/inherited-leases/report.ts';
+import { Grace } from '../../client-apps/inherited-leases/running-grace.ts';
+import { isKubernetesLease } from '../../client-apps/kubernetes.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';

@@ -1,4 +1,4 @@
-import { suggestGrace } from '../../applications/inherited-leases/grace.ts';
+import { suggestGrace } from '../../client-apps/inherited-leases/grace.ts';
 import { countEntriesBetween } from '../../base/model/position.ts';
 import { formatCount, formatCountOf, formatEntries } from '../../base/util/units.ts';
 import type { PromotionIssue } from '../../contract/promotion/issues.ts';

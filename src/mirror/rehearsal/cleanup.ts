@@ -1,4 +1,4 @@
-import type { AskGate } from '../../applications/test-keys.ts';
+import type { AskGate } from '../../client-apps/test-keys.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { ROOT } from '../../base/model/auth.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';

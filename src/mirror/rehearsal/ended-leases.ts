@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import type { FindEnded } from '../../applications/inherited-leases/inherited-leases.ts';
+import type { FindEnded } from '../../client-apps/inherited-leases/inherited-leases.ts';
 import type { LocalState } from '../../storage/data-dir/storage.ts';
 import { readSnapshotLeases } from '../../storage/snapshot/snapshot-leases.ts';
 import type { LeaseEndReader, SourceStream } from '../source-api/stream.ts';

@@ -1,9 +1,9 @@
 import {
   InheritedLeases,
   type RehearsalProof,
-} from '../../applications/inherited-leases/inherited-leases.ts';
-import { pollSource } from '../../applications/inherited-leases/poll-source.ts';
-import type { InheritedLeasesStatus } from '../../applications/inherited-leases/status.ts';
+} from '../../client-apps/inherited-leases/inherited-leases.ts';
+import { pollSource } from '../../client-apps/inherited-leases/poll-source.ts';
+import type { InheritedLeasesStatus } from '../../client-apps/inherited-leases/status.ts';
 import { startRepeating } from '../../base/util/pause.ts';
 import type { RehearsalCheckpoint } from '../../checkpoint/types.ts';
 import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';

@@ -1,6 +1,6 @@
-import { disarm, shrinkTo, TIGHT, targetBytes } from '../../applications/free-quota.ts';
-import type { AskGate } from '../../applications/test-keys.ts';
-import { TestKeys } from '../../applications/test-keys.ts';
+import { disarm, shrinkTo, TIGHT, targetBytes } from '../../client-apps/free-quota.ts';
+import type { AskGate } from '../../client-apps/test-keys.ts';
+import { TestKeys } from '../../client-apps/test-keys.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';

@@ -1,4 +1,4 @@
-import { warnOfLostLeases } from '../../applications/inherited-leases/lost-by-undo.ts';
+import { warnOfLostLeases } from '../../client-apps/inherited-leases/lost-by-undo.ts';
 import { isHistoryLost } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';

@@ -1,4 +1,4 @@
-import { describeLeases, describeReaders } from '../../applications/inherited-leases/describe.ts';
+import { describeLeases, describeReaders } from '../../client-apps/inherited-leases/describe.ts';
 import { errorText } from '../../base/errors/errors.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import type { Context } from '../../config/context.ts';

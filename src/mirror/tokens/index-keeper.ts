@@ -3,7 +3,7 @@ import {
   MAX_INDEX_GAP,
   PADDING_RATE,
   readRaftIndex,
-} from '../../applications/survey/tokens.ts';
+} from '../../client-apps/survey/tokens.ts';
 import { RateLimiter } from '../../base/util/rate-limiter.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
 import type { OpenDestination, PairAccess } from '../../clusters/primary/pair-access.ts';

@@ -5,7 +5,7 @@ import {
   readRaftIndex,
   readTokenKind,
   TOKEN_KINDS,
-} from '../../applications/survey/tokens.ts';
+} from '../../client-apps/survey/tokens.ts';
 import { errorText } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { withTimeout } from '../../base/util/pause.ts';

@@ -1,4 +1,4 @@
-import { useOf } from '../../applications/survey/leased-keys.ts';
+import { useOf } from '../../client-apps/survey/leased-keys.ts';
 import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
 import type { DatabaseSize } from '../../download/database-sizes.ts';
 import { transferSizeLimit } from '../../download/transfer-limit.ts';

@@ -1,4 +1,4 @@
-import { type GraceOptions, remainingGrace } from '../../applications/inherited-leases/grace.ts';
+import { type GraceOptions, remainingGrace } from '../../client-apps/inherited-leases/grace.ts';
 import type { Context } from '../../config/context.ts';
 import { type PromotedCluster, PromotedLeases } from '../promote/promoted-leases.ts';
 import type { DirectionStore } from '../records/direction-store.ts';

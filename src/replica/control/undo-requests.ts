@@ -1,4 +1,4 @@
-import { hasKubernetesKeys } from '../../applications/kubernetes.ts';
+import { hasKubernetesKeys } from '../../client-apps/kubernetes.ts';
 import { errorText, SyncerError, toOperationError } from '../../base/errors/errors.ts';
 import { startTask } from '../../base/tasks.ts';
 import { required } from '../../base/util/required.ts';

@@ -1,4 +1,4 @@
-import { suggestGrace } from '../../applications/inherited-leases/grace.ts';
+import { suggestGrace } from '../../client-apps/inherited-leases/grace.ts';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { startTask } from '../../base/tasks.ts';

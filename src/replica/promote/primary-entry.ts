@@ -1,4 +1,4 @@
-import { hasKubernetesKeys, KUBERNETES_KEYS } from '../../applications/kubernetes.ts';
+import { hasKubernetesKeys, KUBERNETES_KEYS } from '../../client-apps/kubernetes.ts';
 import { errorText, Timeout } from '../../base/errors/errors.ts';
 import { closedFor } from '../../clusters/primary/closed.ts';
 import { readHighestEpoch } from '../../clusters/primary/highest-epoch.ts';

@@ -1,6 +1,6 @@
-import type { GraceOptions } from '../../applications/inherited-leases/grace.ts';
-import { LeaseWatch } from '../../applications/inherited-leases/lease-watch.ts';
-import type { LeaseReport } from '../../applications/inherited-leases/report.ts';
+import type { GraceOptions } from '../../client-apps/inherited-leases/grace.ts';
+import { LeaseWatch } from '../../client-apps/inherited-leases/lease-watch.ts';
+import type { LeaseReport } from '../../client-apps/inherited-leases/report.ts';
 import { errorText } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';

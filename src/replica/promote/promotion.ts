@@ -1,4 +1,4 @@
-import type { GraceOptions } from '../../applications/inherited-leases/grace.ts';
+import type { GraceOptions } from '../../client-apps/inherited-leases/grace.ts';
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { errorText, toOperationError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';

@@ -1,4 +1,4 @@
-import { describeLeases, describeReaders } from '../../applications/inherited-leases/describe.ts';
+import { describeLeases, describeReaders } from '../../client-apps/inherited-leases/describe.ts';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { diskSpaceShortage } from '../../base/util/files.ts';
 import { required } from '../../base/util/required.ts';

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import type { GraceOptions } from '../../applications/inherited-leases/grace.ts';
+import type { GraceOptions } from '../../client-apps/inherited-leases/grace.ts';
 import { errorText } from '../../base/errors/errors.ts';
 import { NATURAL } from '../../base/util/stored-json.ts';
 import type { Context } from '../../config/context.ts';

@@ -1,8 +1,8 @@
 import {
   InheritedLeases,
   type RehearsalProof,
-} from '../../applications/inherited-leases/inherited-leases.ts';
-import { pollSource } from '../../applications/inherited-leases/poll-source.ts';
+} from '../../client-apps/inherited-leases/inherited-leases.ts';
+import { pollSource } from '../../client-apps/inherited-leases/poll-source.ts';
 import { EMPTY_BYTES } from '../../base/model/bytes.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import { required } from '../../base/util/required.ts';

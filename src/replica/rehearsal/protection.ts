@@ -1,5 +1,5 @@
-import type { InheritedLeases } from '../../applications/inherited-leases/inherited-leases.ts';
-import type { InheritedLeasesStatus } from '../../applications/inherited-leases/status.ts';
+import type { InheritedLeases } from '../../client-apps/inherited-leases/inherited-leases.ts';
+import type { InheritedLeasesStatus } from '../../client-apps/inherited-leases/status.ts';
 import { isDiskFull, toSyncerError } from '../../base/errors/errors.ts';
 import { pause, repeat } from '../../base/util/pause.ts';
 import type { HaStatus } from '../../contract/status/ha-status.ts';

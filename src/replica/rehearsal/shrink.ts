@@ -1,5 +1,5 @@
-import { reclaimSpace } from '../../applications/free-quota.ts';
-import { type AskGate, TestKeys } from '../../applications/test-keys.ts';
+import { reclaimSpace } from '../../client-apps/free-quota.ts';
+import { type AskGate, TestKeys } from '../../client-apps/test-keys.ts';
 import { errorText } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { required } from '../../base/util/required.ts';

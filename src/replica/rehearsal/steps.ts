@@ -1,5 +1,5 @@
 import { rm } from 'node:fs/promises';
-import type { AskGate } from '../../applications/test-keys.ts';
+import type { AskGate } from '../../client-apps/test-keys.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { startTask, type Task } from '../../base/tasks.ts';

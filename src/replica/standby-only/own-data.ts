@@ -1,6 +1,6 @@
-import { freeQuota, isFull } from '../../applications/free-quota.ts';
-import { renewOnce } from '../../applications/inherited-leases/renewer.ts';
-import { TestKeys } from '../../applications/test-keys.ts';
+import { freeQuota, isFull } from '../../client-apps/free-quota.ts';
+import { renewOnce } from '../../client-apps/inherited-leases/renewer.ts';
+import { TestKeys } from '../../client-apps/test-keys.ts';
 import { errorText } from '../../base/errors/errors.ts';
 import { EMPTY_BYTES } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';

@@ -1,5 +1,5 @@
-import { WOULD_FREE_QUOTA } from '../../applications/free-quota.ts';
-import { remainingGrace, suggestGrace } from '../../applications/inherited-leases/grace.ts';
+import { WOULD_FREE_QUOTA } from '../../client-apps/free-quota.ts';
+import { remainingGrace, suggestGrace } from '../../client-apps/inherited-leases/grace.ts';
 import { errorText, SyncerError, toOperationError } from '../../base/errors/errors.ts';
 import { admitIn } from '../../base/errors/state-table.ts';
 import type { Member } from '../../base/model/changes.ts';

@@ -1,6 +1,6 @@
-import { findExtraAccess } from '../../applications/certificates/extra-access.ts';
-import { type ClusterAccess, observeMembers } from '../../applications/certificates/observe.ts';
-import { tryPrimaryToken } from '../../applications/survey/try-token.ts';
+import { findExtraAccess } from '../../client-apps/certificates/extra-access.ts';
+import { type ClusterAccess, observeMembers } from '../../client-apps/certificates/observe.ts';
+import { tryPrimaryToken } from '../../client-apps/survey/try-token.ts';
 import { errorText } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { withTimeout } from '../../base/util/pause.ts';

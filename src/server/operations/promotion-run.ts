@@ -1,4 +1,4 @@
-import { type GraceOptions, remainingGrace } from '../../applications/inherited-leases/grace.ts';
+import { type GraceOptions, remainingGrace } from '../../client-apps/inherited-leases/grace.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { PromotionStep } from '../../base/model/promotion-step.ts';

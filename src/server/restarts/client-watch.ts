@@ -1,16 +1,16 @@
 import { isDeepStrictEqual } from 'node:util';
 import * as z from 'zod';
-import { probeClientTrust } from '../../applications/certificates/client-trust.ts';
-import type { Rejection } from '../../applications/certificates/rejection.ts';
-import { hasKubernetesKeys } from '../../applications/kubernetes.ts';
-import { APPLICATIONS } from '../../applications/survey/leased-keys.ts';
-import { surveyClients, surveyMirroredClients } from '../../applications/survey/survey.ts';
-import { readTokenKind, TOKEN_KINDS } from '../../applications/survey/tokens.ts';
+import { probeClientTrust } from '../../client-apps/certificates/client-trust.ts';
+import type { Rejection } from '../../client-apps/certificates/rejection.ts';
+import { hasKubernetesKeys } from '../../client-apps/kubernetes.ts';
+import { APPLICATIONS } from '../../client-apps/survey/leased-keys.ts';
+import { surveyClients, surveyMirroredClients } from '../../client-apps/survey/survey.ts';
+import { readTokenKind, TOKEN_KINDS } from '../../client-apps/survey/tokens.ts';
 import {
   TOKEN_TRIALS,
   type TokenTrial,
   tryPrimaryToken,
-} from '../../applications/survey/try-token.ts';
+} from '../../client-apps/survey/try-token.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { PairPoller } from '../../clusters/primary/pair-poller.ts';

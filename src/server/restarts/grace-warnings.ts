@@ -1,5 +1,5 @@
-import type { GraceOptions } from '../../applications/inherited-leases/grace.ts';
-import type { ClientSurvey } from '../../applications/survey/survey.ts';
+import type { GraceOptions } from '../../client-apps/inherited-leases/grace.ts';
+import type { ClientSurvey } from '../../client-apps/survey/survey.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { listNames, lockNames } from './restarts.ts';
 

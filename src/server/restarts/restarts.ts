@@ -1,15 +1,15 @@
-import type { Rejection } from '../../applications/certificates/rejection.ts';
-import { isNamedForGrace } from '../../applications/inherited-leases/grace.ts';
-import type { Application } from '../../applications/survey/leased-keys.ts';
-import type { ClientSurvey } from '../../applications/survey/survey.ts';
+import type { Rejection } from '../../client-apps/certificates/rejection.ts';
+import { isNamedForGrace } from '../../client-apps/inherited-leases/grace.ts';
+import type { Application } from '../../client-apps/survey/leased-keys.ts';
+import type { ClientSurvey } from '../../client-apps/survey/survey.ts';
 import {
   MAX_INDEX_GAP,
   mayBeSimple,
   PADDING_RATE,
   SMALL_INDEX_GAP,
   type TokenKind,
-} from '../../applications/survey/tokens.ts';
-import type { TokenTrial } from '../../applications/survey/try-token.ts';
+} from '../../client-apps/survey/tokens.ts';
+import type { TokenTrial } from '../../client-apps/survey/try-token.ts';
 import { formatCount, formatSeconds, formatTime } from '../../base/util/units.ts';
 import type { SkipEffect } from '../../contract/promotion/skip-plan.ts';
 import type { PromotionRequest } from '../../contract/promotion/types.ts';

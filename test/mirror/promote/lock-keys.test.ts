@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { surveyClients, surveyMirroredClients } from '../../../src/applications/survey/survey.ts';
+import { surveyClients, surveyMirroredClients } from '../../../src/client-apps/survey/survey.ts';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 import { keyFilterOf } from '../../../src/config/key-filter.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';

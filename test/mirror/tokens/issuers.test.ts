@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { authRevisionOf } from '../../../src/applications/survey/tokens.ts';
+import { authRevisionOf } from '../../../src/client-apps/survey/tokens.ts';
 import { entriesToAdd } from '../../../src/mirror/tokens/index-keeper.ts';
 import { compareIssuers, type Issuer } from '../../../src/mirror/tokens/issuers.ts';
 

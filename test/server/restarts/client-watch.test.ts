@@ -4,7 +4,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { probeClientTrust } from '../../../src/applications/certificates/client-trust.ts';
+import { probeClientTrust } from '../../../src/client-apps/certificates/client-trust.ts';
 import { createLogger } from '../../../src/base/logger.ts';
 import type { Context } from '../../../src/config/context.ts';
 import { loadConfig } from '../../../src/config/load.ts';

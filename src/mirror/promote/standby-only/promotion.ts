@@ -1,6 +1,6 @@
-import { freeQuota, WOULD_FREE_QUOTA } from '../../../applications/free-quota.ts';
-import { remainingGrace } from '../../../applications/inherited-leases/grace.ts';
-import { LeaseWatch } from '../../../applications/inherited-leases/lease-watch.ts';
+import { freeQuota, WOULD_FREE_QUOTA } from '../../../client-apps/free-quota.ts';
+import { remainingGrace } from '../../../client-apps/inherited-leases/grace.ts';
+import { LeaseWatch } from '../../../client-apps/inherited-leases/lease-watch.ts';
 import {
   errorText,
   SyncerError,

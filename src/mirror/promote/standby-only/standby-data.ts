@@ -1,4 +1,4 @@
-import { TestKeys } from '../../../applications/test-keys.ts';
+import { TestKeys } from '../../../client-apps/test-keys.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
 import { filterHash } from '../../../checkpoint/checkpoint.ts';

@@ -1,5 +1,5 @@
-import { nameLease } from '../../../applications/inherited-leases/name-lease.ts';
-import { describeLease, MAX_NAMED_LEASES } from '../../../applications/inherited-leases/report.ts';
+import { nameLease } from '../../../client-apps/inherited-leases/name-lease.ts';
+import { describeLease, MAX_NAMED_LEASES } from '../../../client-apps/inherited-leases/report.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
 import { inParallel } from '../../../base/util/in-parallel.ts';
 import { formatCountOf } from '../../../base/util/units.ts';

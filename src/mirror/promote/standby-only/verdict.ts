@@ -1,4 +1,4 @@
-import { suggestGrace } from '../../../applications/inherited-leases/grace.ts';
+import { suggestGrace } from '../../../client-apps/inherited-leases/grace.ts';
 import { refusalIn } from '../../../base/errors/state-table.ts';
 import { keepingClusterId, STANDBY_AS_IT_IS, STANDBY_ONLY } from '../../../base/model/commands.ts';
 import { isOpened, type StageName } from '../../../checkpoint/stage.ts';

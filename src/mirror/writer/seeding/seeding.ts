@@ -1,4 +1,4 @@
-import { addRaftEntries } from '../../../applications/survey/tokens.ts';
+import { addRaftEntries } from '../../../client-apps/survey/tokens.ts';
 import { errorText, SyncerError } from '../../../base/errors/errors.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { AuthState, KeyRecord } from '../../../base/model/changes.ts';

@@ -1,4 +1,4 @@
-import { leaseRows } from '../../../applications/inherited-leases/report.ts';
+import { leaseRows } from '../../../client-apps/inherited-leases/report.ts';
 import { describeTask } from '../../../base/tasks.ts';
 import {
   formatBytes,

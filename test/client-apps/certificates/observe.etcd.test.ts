@@ -1,11 +1,11 @@
 // @module-tag ci
 
 import { describe, expect, test } from 'vitest';
-import { compareCertificates } from '../../../src/applications/certificates/compare.ts';
+import { compareCertificates } from '../../../src/client-apps/certificates/compare.ts';
 import {
   type ClusterAccess,
   observeMembers,
-} from '../../../src/applications/certificates/observe.ts';
+} from '../../../src/client-apps/certificates/observe.ts';
 import type { EtcdBinaries } from '../../kit/binaries-types.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';

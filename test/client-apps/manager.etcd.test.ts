@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { detectManager } from '../../src/applications/manager.ts';
+import { detectManager } from '../../src/client-apps/manager.ts';
 import { createLogger } from '../../src/base/logger.ts';
 import { sourceCluster } from '../../src/clusters/cluster.ts';
 import { loadConfig } from '../../src/config/load.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { TestKeys } from '../../src/applications/test-keys.ts';
+import { TestKeys } from '../../src/client-apps/test-keys.ts';
 import type { ByteString } from '../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../src/base/model/key-filter.ts';
 import { PERMITS } from '../clusters/overwrite/permits.ts';

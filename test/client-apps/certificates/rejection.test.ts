@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { MemberTls } from '../../../src/applications/certificates/compare.ts';
-import { assessClientTrust } from '../../../src/applications/certificates/rejection.ts';
+import type { MemberTls } from '../../../src/client-apps/certificates/compare.ts';
+import { assessClientTrust } from '../../../src/client-apps/certificates/rejection.ts';
 
 const A: MemberTls = {
   url: 'https://a',

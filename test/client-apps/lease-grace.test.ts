@@ -4,11 +4,11 @@ import {
   hasGrace,
   remainingGrace,
   suggestGrace,
-} from '../../src/applications/inherited-leases/grace.ts';
-import { LeaseWatch } from '../../src/applications/inherited-leases/lease-watch.ts';
-import { describeLostLeases } from '../../src/applications/inherited-leases/lost-by-undo.ts';
-import { nameLease } from '../../src/applications/inherited-leases/name-lease.ts';
-import { describeLease, leaseRows } from '../../src/applications/inherited-leases/report.ts';
+} from '../../src/client-apps/inherited-leases/grace.ts';
+import { LeaseWatch } from '../../src/client-apps/inherited-leases/lease-watch.ts';
+import { describeLostLeases } from '../../src/client-apps/inherited-leases/lost-by-undo.ts';
+import { nameLease } from '../../src/client-apps/inherited-leases/name-lease.ts';
+import { describeLease, leaseRows } from '../../src/client-apps/inherited-leases/report.ts';
 import type { ByteString } from '../../src/base/model/bytes.ts';
 import type { EtcdClient } from '../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../src/etcd/client/int64.ts';

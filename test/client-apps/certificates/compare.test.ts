@@ -3,7 +3,7 @@ import {
   compareCertificates,
   compareServerCertificates,
   type MemberTls,
-} from '../../../src/applications/certificates/compare.ts';
+} from '../../../src/client-apps/certificates/compare.ts';
 
 const [A, B] = ['https://a:2379', 'https://b:2379'];
 

@@ -3,9 +3,9 @@ import { expect, test, vi } from 'vitest';
 import {
   InheritedLeases,
   type InheritedLeasesOptions,
-} from '../../src/applications/inherited-leases/inherited-leases.ts';
-import { pollSource } from '../../src/applications/inherited-leases/poll-source.ts';
-import { renewOnce } from '../../src/applications/inherited-leases/renewer.ts';
+} from '../../src/client-apps/inherited-leases/inherited-leases.ts';
+import { pollSource } from '../../src/client-apps/inherited-leases/poll-source.ts';
+import { renewOnce } from '../../src/client-apps/inherited-leases/renewer.ts';
 import type { Logger } from '../../src/base/logger.ts';
 import type { EtcdClient } from '../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../src/etcd/client/int64.ts';

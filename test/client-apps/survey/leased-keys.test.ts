@@ -7,7 +7,7 @@ import {
   type LeaseUses,
   mayBeExclusive,
   useOf,
-} from '../../../src/applications/survey/leased-keys.ts';
+} from '../../../src/client-apps/survey/leased-keys.ts';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 
 const LEASE = 0x694d7a1b2c3d4e05n;

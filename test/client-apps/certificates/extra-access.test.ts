@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { MemberTls } from '../../../src/applications/certificates/compare.ts';
-import { findExtraAccess } from '../../../src/applications/certificates/extra-access.ts';
+import type { MemberTls } from '../../../src/client-apps/certificates/compare.ts';
+import { findExtraAccess } from '../../../src/client-apps/certificates/extra-access.ts';
 
 const PLAIN = { url: 'http://a:2379' };
 const SILENT = { url: 'https://a:2379' };

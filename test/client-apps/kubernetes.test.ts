@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { hasKubernetesKeys } from '../../src/applications/kubernetes.ts';
+import { hasKubernetesKeys } from '../../src/client-apps/kubernetes.ts';
 import { keyFilterOf } from '../../src/config/key-filter.ts';
 import { type GivenFlags, loadConfig } from '../../src/config/load.ts';
 import type { EtcdClient } from '../../src/etcd/client/etcd-client.ts';
