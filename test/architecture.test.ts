@@ -23,7 +23,8 @@ const FOLDERS = [
   'config',
   'clusters',
   'client-apps',
-  'contract',
+  'promotion',
+  'status',
   'download',
   'server',
   'preflight',
@@ -212,7 +213,7 @@ test('no source imports another', () => {
 
 test("only the raft source and replica mode use the learner's folders", () => {
   const isNeutral = (file: string): boolean =>
-    /^(config|clusters|client-apps|contract|server|preflight|download|old-source|check|modes|mirror\/(?!sources\/raft))/.test(
+    /^(config|clusters|client-apps|promotion|status|server|preflight|download|old-source|check|modes|mirror\/(?!sources\/raft))/.test(
       file,
     );
   expect(imports((from, to) => isNeutral(from) && LEARNER_ONLY.includes(folderOf(to)))).toEqual([]);

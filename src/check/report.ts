@@ -1,7 +1,7 @@
 import type { ByteString } from '../base/model/bytes.ts';
 import { formatCountOf } from '../base/util/units.ts';
 import type { ComparedMember } from '../clusters/compared-member.ts';
-import { describeMember } from '../contract/status/compared-member.ts';
+import { describeMember } from '../status/compared-member.ts';
 import type { AlignedPair, Difference, DifferenceKind } from './types.ts';
 import { DIFFERENCE_KINDS } from './types.ts';
 

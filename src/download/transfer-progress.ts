@@ -1,5 +1,5 @@
 import { Meter } from '../base/tasks.ts';
-import type { Progress } from '../contract/status/phase.ts';
+import type { Progress } from '../status/phase.ts';
 
 /** Counts a snapshot's uncompressed bytes, or its keys, for `bootstrap` in the status. */
 export class TransferProgress extends Meter {

@@ -1,7 +1,7 @@
 import type { SyncerError } from '../base/errors/errors.ts';
 import type { Side } from '../base/model/side.ts';
 import { SIDES } from '../base/model/side.ts';
-import { describePrimary, type PrimaryStatus } from '../contract/status/primary-status.ts';
+import { describePrimary, type PrimaryStatus } from '../status/primary-status.ts';
 import {
   BLANK,
   fitScreen,

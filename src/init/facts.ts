@@ -3,7 +3,7 @@ import type { TokenKind } from '../client-apps/survey/tokens.ts';
 import type { PrimaryRecord } from '../clusters/primary/record.ts';
 import type { OptionPrefix } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
-import type { CopierStatus } from '../contract/status/copier-status.ts';
+import type { CopierStatus } from '../promotion/copier-status.ts';
 import type { WriteRate } from '../preflight/write-rate.ts';
 import type { Identity, IdentityName } from './certificates.ts';
 import type { Reach } from './endpoints.ts';

@@ -8,7 +8,7 @@ import { decidePrimary, unseen } from '../clusters/primary/decide.ts';
 import type { OtherPairs } from '../clusters/primary/other-pairs.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
 import type { Config } from '../config/options.ts';
-import { describeCopier } from '../contract/status/copier-status.ts';
+import { describeCopier } from '../promotion/copier-status.ts';
 import { isNamedMember } from './endpoints.ts';
 import type { Choice, CommonFacts, Facts, Promotion, Source } from './facts.ts';
 

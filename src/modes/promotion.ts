@@ -1,6 +1,6 @@
 import type { Context } from '../config/context.ts';
 import type { Config } from '../config/options.ts';
-import type { PromotionRequest } from '../contract/promotion/types.ts';
+import type { PromotionRequest } from '../promotion/types.ts';
 import type { Mode, ModeContext } from '../server/mode.ts';
 import type { Promotion } from '../server/operations/promotion-queue.ts';
 

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { utf8ToByteString } from '../base/model/bytes.ts';
 import type { Role, User } from '../base/model/changes.ts';
-import type { SavedData } from '../contract/status/switchover-status.ts';
+import type { SavedData } from '../status/switchover-status.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { toBigInt } from '../etcd/client/int64.ts';
 import { isCompacted } from '../etcd/client/is-compacted.ts';

@@ -4,7 +4,7 @@ import { required } from '../base/util/required.ts';
 import { sourceCluster } from '../clusters/cluster.ts';
 import type { Context } from '../config/context.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
-import type { OldSourceStatus } from '../contract/status/old-source-status.ts';
+import type { OldSourceStatus } from '../status/old-source-status.ts';
 import { LOGIN_RETRY_MS } from '../etcd/client/auth-token.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../etcd/client/grpc-errors.ts';

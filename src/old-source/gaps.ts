@@ -1,4 +1,4 @@
-import type { RevisionRange, SavedChanges } from '../contract/status/old-source-status.ts';
+import type { RevisionRange, SavedChanges } from '../status/old-source-status.ts';
 
 const MAX_GAPS = 100;
 

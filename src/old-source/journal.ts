@@ -6,7 +6,7 @@ import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { diskSpaceShortage, makeDirectory, syncDirectory, writeAll } from '../base/util/files.ts';
 import { NATURAL } from '../base/util/stored-json.ts';
 import { formatBytes } from '../base/util/units.ts';
-import type { RevisionRange, SavedChanges } from '../contract/status/old-source-status.ts';
+import type { RevisionRange, SavedChanges } from '../status/old-source-status.ts';
 import { AtomicFile } from '../storage/data-dir/atomic-file.ts';
 import { type Change, causeOf, type HasEnded, lineOf } from './change.ts';
 import { withGap } from './gaps.ts';

@@ -6,7 +6,7 @@ import {
   describeOldSource,
   findOldSourceProblem,
   type OldSourceStatus,
-} from '../contract/status/old-source-status.ts';
+} from '../status/old-source-status.ts';
 import { SaveRecorders } from './deletions/since-save.ts';
 
 const FIND_MS = 500;

@@ -1,7 +1,7 @@
 import { status as grpcStatus } from '@grpc/grpc-js';
 import { SyncerError } from '../base/errors/errors.ts';
 import { type ByteString, EMPTY_BYTES, toByteString } from '../base/model/bytes.ts';
-import type { RevisionRange } from '../contract/status/old-source-status.ts';
+import type { RevisionRange } from '../status/old-source-status.ts';
 import type { EtcdClient, WatchStream } from '../etcd/client/etcd-client.ts';
 import { isResponseTooLarge } from '../etcd/client/grpc-errors.ts';
 import { toBigInt, toNumber } from '../etcd/client/int64.ts';

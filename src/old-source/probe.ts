@@ -1,6 +1,6 @@
 import { type SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import { VIRTUAL_NAME_PREFIX } from '../base/model/changes.ts';
-import type { OldSourceStatus } from '../contract/status/old-source-status.ts';
+import type { OldSourceStatus } from '../status/old-source-status.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { isEtcdError, unlessDenied } from '../etcd/client/grpc-errors.ts';
 import { toId, toNumber } from '../etcd/client/int64.ts';

@@ -1,7 +1,7 @@
 import { NATURAL } from '../base/util/stored-json.ts';
 import type { Context } from '../config/context.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
-import type { OldSourceStatus } from '../contract/status/old-source-status.ts';
+import type { OldSourceStatus } from '../status/old-source-status.ts';
 import { timeOf } from '../server/status/figures.ts';
 import { evidenceFile } from '../storage/data-dir/evidence-file.ts';
 import { ClientWrites, type OpenCluster, type WritesStart } from './client-writes.ts';

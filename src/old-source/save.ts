@@ -4,7 +4,7 @@ import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
 import type { Config } from '../config/options.ts';
-import type { SavedData } from '../contract/status/switchover-status.ts';
+import type { SavedData } from '../status/switchover-status.ts';
 import type { DatabaseSizes } from '../download/database-sizes.ts';
 import { type Download, isDamage, saveIntactSnapshot } from '../download/intact-snapshot.ts';
 import type { TransferPolicy } from '../download/transfer-policy.ts';

@@ -1,6 +1,6 @@
 import type { Config } from '../config/options.ts';
-import type { PromotionRequest } from '../contract/promotion/types.ts';
-import type { FailoverStatus } from '../contract/status/failover-status.ts';
+import type { PromotionRequest } from '../promotion/types.ts';
+import type { FailoverStatus } from '../status/failover-status.ts';
 import { OldSourceMonitor } from '../old-source/monitor.ts';
 import { checkResultRoute } from '../server/http/check-result-route.ts';
 import type { Route } from '../server/http/routes.ts';

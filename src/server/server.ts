@@ -9,17 +9,17 @@ import { latestClockMs } from '../clusters/member-clocks.ts';
 import { configurationOf } from '../config/configuration.ts';
 import type { Context } from '../config/context.ts';
 import { configuredHosts, hostsOf } from '../config/hosts.ts';
-import { findOptionBlockers } from '../contract/promotion/option-blockers.ts';
+import { findOptionBlockers } from '../promotion/option-blockers.ts';
 import {
   failoverWith,
   inDirection,
   type PromotionOptions,
   storedOptions,
-} from '../contract/promotion/options.ts';
-import type { PromotionStatus } from '../contract/promotion/types.ts';
-import { blockedBy, type FailoverStatus } from '../contract/status/failover-status.ts';
-import { afterConfirmation } from '../contract/status/primary-status.ts';
-import { isRehearsalOpen } from '../contract/status/rehearsal-status.ts';
+} from '../promotion/options.ts';
+import type { PromotionStatus } from '../promotion/types.ts';
+import { blockedBy, type FailoverStatus } from '../status/failover-status.ts';
+import { afterConfirmation } from '../status/primary-status.ts';
+import { isRehearsalOpen } from '../status/rehearsal-status.ts';
 import { HistoryRecorder } from '../history/record/recorder.ts';
 import { forgetLastError, lastErrorFile } from '../storage/data-dir/last-error.ts';
 import { RunningTime } from '../storage/data-dir/running-time.ts';

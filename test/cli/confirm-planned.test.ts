@@ -1,9 +1,9 @@
 import { PassThrough } from 'node:stream';
 import { expect, test } from 'vitest';
 import { confirmPlanned } from '../../src/cli/promote/confirm-planned.ts';
-import { wouldCloseIssues } from '../../src/contract/promotion/issues.ts';
-import { failoverWith } from '../../src/contract/promotion/options.ts';
-import type { PromotionStatus } from '../../src/contract/promotion/types.ts';
+import { wouldCloseIssues } from '../../src/promotion/issues.ts';
+import { failoverWith } from '../../src/promotion/options.ts';
+import type { PromotionStatus } from '../../src/promotion/types.ts';
 
 /** Returns what the operator sees. */
 async function ask({

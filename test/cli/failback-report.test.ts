@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { endText, planText } from '../../src/cli/failback/report.ts';
-import type { MirrorFailbackPlan } from '../../src/contract/status/switchover-status.ts';
+import type { MirrorFailbackPlan } from '../../src/status/switchover-status.ts';
 import { printed } from '../kit/printed.ts';
 
 const PLAN: MirrorFailbackPlan = {

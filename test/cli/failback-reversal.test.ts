@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { followReversal } from '../../src/cli/failback/reversal.ts';
-import type { FailbackStatus } from '../../src/contract/status/switchover-status.ts';
+import type { FailbackStatus } from '../../src/status/switchover-status.ts';
 import type { Status } from '../../src/server/status/status.ts';
 import { useFakeClock } from '../kit/clock.ts';
 import { FOLLOWING } from '../server/status/example-status.ts';

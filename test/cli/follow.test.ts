@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { SyncerError } from '../../src/base/errors/errors.ts';
 import { followFailback } from '../../src/cli/failback/follow.ts';
 import { follow, type Polling, StepPrinter } from '../../src/cli/service/follow.ts';
-import type { FailbackStatus } from '../../src/contract/status/switchover-status.ts';
+import type { FailbackStatus } from '../../src/status/switchover-status.ts';
 import type { RunningSyncer } from '../../src/server/admin-client.ts';
 import type { Status } from '../../src/server/status/status.ts';
 import { useFakeClock } from '../kit/clock.ts';

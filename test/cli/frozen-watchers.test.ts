@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { blockRehearsal, blockUndo } from '../../src/cli/promote/frozen-watchers.ts';
-import { failoverWith } from '../../src/contract/promotion/options.ts';
-import type { PromotionStatus } from '../../src/contract/promotion/types.ts';
-import type { UndoPlan } from '../../src/contract/promotion/undo.ts';
+import { failoverWith } from '../../src/promotion/options.ts';
+import type { PromotionStatus } from '../../src/promotion/types.ts';
+import type { UndoPlan } from '../../src/promotion/undo.ts';
 
 const YES = { yes: true, acceptFrozenWatchers: false };
 const ACCEPTED = { acceptFrozenWatchers: true };

@@ -6,7 +6,7 @@ import { resetCommand } from '../../src/cli/maintain/reset.ts';
 import { normalizeArgs } from '../../src/cli/options/normalize-args.ts';
 import { summaryOf } from '../../src/cli/setup/preflight.ts';
 import { loadConfig } from '../../src/config/load.ts';
-import { describeCount } from '../../src/contract/status/phase.ts';
+import { describeCount } from '../../src/status/phase.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { CertificateFolder } from '../kit/certs.ts';
 import { countWords, MAX_WARNING_WORDS } from '../kit/words.ts';

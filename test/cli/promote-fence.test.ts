@@ -5,7 +5,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { createLogger } from '../../src/base/logger.ts';
 import { type FenceCommand, fenceAndPromote } from '../../src/cli/promote/fence.ts';
 import { FINISH_REQUEST } from '../../src/server/operations/promotion-queue.ts';
-import type { PromotionStatus } from '../../src/contract/promotion/types.ts';
+import type { PromotionStatus } from '../../src/promotion/types.ts';
 import { until } from '../kit/until.ts';
 
 const logger = createLogger({ level: 'error', format: 'json', destination: process.stderr });

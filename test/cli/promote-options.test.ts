@@ -15,7 +15,7 @@ import { findLayers, optionsInEffect, type Target } from '../../src/cli/promote/
 import { storedFence } from '../../src/cli/promote/stored-fence.ts';
 import { refuseUnsafeOptions } from '../../src/config/applicability.ts';
 import { type GivenFlags, loadSettings } from '../../src/config/load.ts';
-import type { PromotionStatus } from '../../src/contract/promotion/types.ts';
+import type { PromotionStatus } from '../../src/promotion/types.ts';
 import { buildStatus } from '../../src/server/status/build-status.ts';
 import { failoverOf } from '../../src/server/status/verdict/failover-answer.ts';
 import { until } from '../kit/until.ts';

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { awaitReceiving } from '../../src/cli/promote/rehearsal.ts';
-import type { PromotionStatus } from '../../src/contract/promotion/types.ts';
+import type { PromotionStatus } from '../../src/promotion/types.ts';
 import type { Status } from '../../src/server/status/status.ts';
 import { useFakeClock } from '../kit/clock.ts';
 import { FOLLOWING, REPLICA } from '../server/status/example-status.ts';

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { SyncerError } from '../../src/base/errors/errors.ts';
 import { followSwitchover } from '../../src/cli/switchover/follow.ts';
 import { confirm } from '../../src/cli/terminal/confirm.ts';
-import type { SwitchoverAttempt } from '../../src/contract/status/switchover-status.ts';
+import type { SwitchoverAttempt } from '../../src/status/switchover-status.ts';
 import type { Status } from '../../src/server/status/status.ts';
 import { FOLLOWING } from '../server/status/example-status.ts';
 

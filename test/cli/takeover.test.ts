@@ -5,7 +5,7 @@ import { followPromotion } from '../../src/cli/promote/service.ts';
 import { ActiveInstance } from '../../src/cli/service/active-instance.ts';
 import { followSwitchover } from '../../src/cli/switchover/follow.ts';
 import { FINISH_REQUEST } from '../../src/server/operations/promotion-queue.ts';
-import type { PromotionStatus } from '../../src/contract/promotion/types.ts';
+import type { PromotionStatus } from '../../src/promotion/types.ts';
 import { WaitingPromotion } from '../../src/replica/control/waiting-promotion.ts';
 import type { RunningSyncer } from '../../src/server/admin-client.ts';
 import type { Forwarded } from '../../src/server/forward/forwarder.ts';

@@ -10,7 +10,7 @@ import { createLogger } from '../../src/base/logger.ts';
 import { printable } from '../../src/base/util/printable.ts';
 import { shellQuote } from '../../src/base/util/shell-quote.ts';
 import { promotionText } from '../../src/cli/promote/report.ts';
-import type { PromotionStatus } from '../../src/contract/promotion/types.ts';
+import type { PromotionStatus } from '../../src/promotion/types.ts';
 import { HeldAuthFiles } from '../../src/mirror/writer/auth/held-auth.ts';
 import { WaitingPromotion } from '../../src/replica/control/waiting-promotion.ts';
 import { HttpServer } from '../../src/server/http/server.ts';

@@ -1,7 +1,7 @@
 import { PassThrough } from 'node:stream';
 import { expect, test } from 'vitest';
 import { waitIfServing } from '../../src/cli/promote/wait-if-serving.ts';
-import type { PromotionRequest, PromotionStatus } from '../../src/contract/promotion/types.ts';
+import type { PromotionRequest, PromotionStatus } from '../../src/promotion/types.ts';
 
 /** Returns what was printed. The operator interrupts as soon as there is any output. */
 async function attempt({ isTTY = true, isServing = true, flags = {}, request = {}, plan = {} }) {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { ERROR_CODES } from '../../src/base/errors/error-codes.ts';
 import { METRICS } from '../../src/base/metric-names.ts';
-import { PHASES } from '../../src/contract/status/phase.ts';
+import { PHASES } from '../../src/status/phase.ts';
 import { ALERTS, readDashboard, readText, readYaml } from './files.ts';
 import { parsePromql, type Selector } from './promql.ts';
 

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { describeBytes, describeCount } from '../../src/contract/status/phase.ts';
+import { describeBytes, describeCount } from '../../src/status/phase.ts';
 import { TransferProgress } from '../../src/download/transfer-progress.ts';
 import { BootstrapProgress } from '../../src/mirror/pipeline/bootstrap-progress.ts';
 import { useFakeClock } from '../kit/clock.ts';

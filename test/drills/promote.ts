@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { PromotionStatus } from '../../src/contract/promotion/types.ts';
+import type { PromotionStatus } from '../../src/promotion/types.ts';
 import { Load, seededRandom } from '../kit/load.ts';
 import { PromotePair, reportOf } from '../kit/promote-pair.ts';
 import { until } from '../kit/until.ts';

@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { OldSourceStatus } from '../../src/contract/status/old-source-status.ts';
+import type { OldSourceStatus } from '../../src/status/old-source-status.ts';
 import { formatStatus } from '../../src/server/status/text/status-text.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';

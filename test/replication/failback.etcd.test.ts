@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import type { FailbackResult } from '../../src/cli/failback/report.ts';
-import type { MirrorFailbackPlan } from '../../src/contract/status/switchover-status.ts';
+import type { MirrorFailbackPlan } from '../../src/status/switchover-status.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { nightlyTest } from '../kit/nightly.ts';

@@ -2,7 +2,7 @@
 // @module-tag variant
 
 import { expect, test } from 'vitest';
-import type { PromotionStatus } from '../../src/contract/promotion/types.ts';
+import type { PromotionStatus } from '../../src/promotion/types.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { nightlyTest } from '../kit/nightly.ts';

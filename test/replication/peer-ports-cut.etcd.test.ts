@@ -3,7 +3,7 @@
 
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
-import type { PromotionStatus } from '../../src/contract/promotion/types.ts';
+import type { PromotionStatus } from '../../src/promotion/types.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { FaultLink } from '../kit/fault-link.ts';

@@ -3,7 +3,7 @@
 import { rm } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import { inParallel } from '../../src/base/util/in-parallel.ts';
-import type { Restart } from '../../src/contract/restarts.ts';
+import type { Restart } from '../../src/promotion/restarts.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { nightlyTest } from '../kit/nightly.ts';
 import { until } from '../kit/until.ts';

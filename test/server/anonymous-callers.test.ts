@@ -12,7 +12,7 @@ import { Metrics } from '../../src/base/metrics.ts';
 import { utf8ToByteString } from '../../src/base/model/bytes.ts';
 import { fetchOwnStatus } from '../../src/cli/pair/own-service.ts';
 import { loadConfig } from '../../src/config/load.ts';
-import { describeChangedKeys } from '../../src/contract/status/audit-status.ts';
+import { describeChangedKeys } from '../../src/status/audit-status.ts';
 import { describeKeys } from '../../src/etcd/wire/describe.ts';
 import { openRunning } from '../../src/server/admin-client.ts';
 import { healthRoutes } from '../../src/server/http/health-routes.ts';

@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { Metrics } from '../../src/base/metrics.ts';
-import type { PromotionStatus } from '../../src/contract/promotion/types.ts';
-import type { OldSourceStatus } from '../../src/contract/status/old-source-status.ts';
-import type { SaveStatus } from '../../src/contract/status/save-status.ts';
+import type { PromotionStatus } from '../../src/promotion/types.ts';
+import type { OldSourceStatus } from '../../src/status/old-source-status.ts';
+import type { SaveStatus } from '../../src/status/save-status.ts';
 import { exportMetrics } from '../../src/server/status/export-metrics.ts';
 import type { Condition, ConditionName, Status } from '../../src/server/status/status.ts';
 import { formatStatus } from '../../src/server/status/text/status-text.ts';

@@ -6,7 +6,7 @@ import { REPAIR_ACTIONS, type RepairStep } from '../../check/repair-plan.ts';
 import type { RepairResponse } from '../../check/repair-request.ts';
 import { type CheckReport, resultOf, STALE_MESSAGE, unconfirmedIn } from '../../check/report.ts';
 import type { Difference } from '../../check/types.ts';
-import { describeMember, REPLACE_MEMBER } from '../../contract/status/compared-member.ts';
+import { describeMember, REPLACE_MEMBER } from '../../status/compared-member.ts';
 import { escaped } from '../inspect/snapshot-report.ts';
 
 /*

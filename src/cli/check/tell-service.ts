@@ -1,7 +1,7 @@
 import { errorText } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { CheckReport } from '../../check/report.ts';
-import { CHECK_RESULT_PATH, type CheckResult } from '../../contract/status/check-result.ts';
+import { CHECK_RESULT_PATH, type CheckResult } from '../../status/check-result.ts';
 import type { ActiveInstance } from '../service/active-instance.ts';
 import { type CheckFlags, limitsReading } from './flags.ts';
 

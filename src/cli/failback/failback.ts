@@ -2,7 +2,7 @@ import { type Command, Option } from 'commander';
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
-import type { FailbackStatus } from '../../contract/status/switchover-status.ts';
+import type { FailbackStatus } from '../../status/switchover-status.ts';
 import { FAILBACK_PATHS } from '../../server/operations/api.ts';
 import {
   failbackOf,

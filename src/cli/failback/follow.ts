@@ -1,5 +1,5 @@
 import { SyncerError } from '../../base/errors/errors.ts';
-import type { FailbackStatus } from '../../contract/status/switchover-status.ts';
+import type { FailbackStatus } from '../../status/switchover-status.ts';
 import type { Status } from '../../server/status/status.ts';
 import {
   describeFailbackStep,

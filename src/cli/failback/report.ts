@@ -5,13 +5,13 @@ import {
   findOldSourceProblem,
   mayHideWrites,
   type OldSourceStatus,
-} from '../../contract/status/old-source-status.ts';
+} from '../../status/old-source-status.ts';
 import type {
   FailbackCheck,
   FailbackStatus,
   MirrorFailbackPlan,
   SavedData,
-} from '../../contract/status/switchover-status.ts';
+} from '../../status/switchover-status.ts';
 import { describeForwarding, initialClusterAdvice, KEEP_KIT } from '../switchover/report.ts';
 import { item, type Line, printableLines, type Text } from '../terminal/print.ts';
 import { quoteReadable } from '../terminal/readable.ts';

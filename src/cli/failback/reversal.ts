@@ -1,7 +1,7 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { pause } from '../../base/util/pause.ts';
 import { printable } from '../../base/util/printable.ts';
-import type { FailbackStatus } from '../../contract/status/switchover-status.ts';
+import type { FailbackStatus } from '../../status/switchover-status.ts';
 import type { Status } from '../../server/status/status.ts';
 import { describeFailbackStep, hasOutcome } from '../../server/status/text/failback-text.ts';
 import { fetchStatus } from '../inspect/status.ts';

@@ -4,7 +4,7 @@ import { otherSide } from '../../clusters/primary/decide.ts';
 import { decideRoles } from '../../clusters/primary/roles.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import { LIFT_WRITE_FENCE } from '../../contract/status/old-source-status.ts';
+import { LIFT_WRITE_FENCE } from '../../status/old-source-status.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { findRoleObjection } from '../../old-source/write-fence/decide.ts';
 import { stopWrites } from '../../old-source/write-fence/stop-writes.ts';

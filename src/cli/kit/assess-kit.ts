@@ -8,7 +8,7 @@ import {
   type PairReading,
   type PairRoles,
 } from '../../clusters/primary/roles.ts';
-import { capitalize } from '../../contract/status/assessment.ts';
+import { capitalize } from '../../status/assessment.ts';
 import { hasUrl } from '../../learner/membership/source-members.ts';
 import type { Answer } from '../../server/status/overview/types.ts';
 

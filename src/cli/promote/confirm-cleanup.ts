@@ -3,7 +3,7 @@ import {
   describeAttempts,
   describeLeftovers,
   type WriteHoldStatus,
-} from '../../contract/status/cleanup-status.ts';
+} from '../../status/cleanup-status.ts';
 import { UNDO_PATHS } from '../../server/operations/api.ts';
 import { refuseKitFile } from '../options/kit-file.ts';
 import { postAndWait } from '../service/long-request.ts';

@@ -1,5 +1,5 @@
 import { modeFacts } from '../../config/mode-facts.ts';
-import type { PromotionRequest } from '../../contract/promotion/types.ts';
+import type { PromotionRequest } from '../../promotion/types.ts';
 import type { Status } from '../../server/status/status.ts';
 import { confirm, type Terminal } from '../terminal/confirm.ts';
 import { print } from '../terminal/print.ts';

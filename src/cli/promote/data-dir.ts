@@ -8,7 +8,7 @@ import {
   type PromotionRequest,
   type PromotionStatus,
   withIgnoredOptions,
-} from '../../contract/promotion/types.ts';
+} from '../../promotion/types.ts';
 import { Server } from '../../server/server.ts';
 import { modeOf } from '../modes.ts';
 import { completeConfig } from '../options/load-config.ts';

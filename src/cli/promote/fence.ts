@@ -7,13 +7,13 @@ import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts'
 import type { Logger } from '../../base/logger.ts';
 import { withTimeout } from '../../base/util/pause.ts';
 import { environmentName } from '../../config/options.ts';
-import { fenceFlag, isFence, ONLY_STANDBY_FENCE } from '../../contract/promotion/options.ts';
-import { isPromotionComplete, outcomeOf } from '../../contract/promotion/outcome.ts';
+import { fenceFlag, isFence, ONLY_STANDBY_FENCE } from '../../promotion/options.ts';
+import { isPromotionComplete, outcomeOf } from '../../promotion/outcome.ts';
 import {
   type PromotionRequest,
   type PromotionStatus,
   withFlags,
-} from '../../contract/promotion/types.ts';
+} from '../../promotion/types.ts';
 
 /*
  * --fence-command: the operator's program that keeps clients away from the source. Fencing takes a

@@ -1,7 +1,7 @@
 import { Option } from 'commander';
 import { formatCountOf } from '../../base/util/units.ts';
-import type { PromotionRequest, PromotionStatus } from '../../contract/promotion/types.ts';
-import type { UndoPlan } from '../../contract/promotion/undo.ts';
+import type { PromotionRequest, PromotionStatus } from '../../promotion/types.ts';
+import type { UndoPlan } from '../../promotion/undo.ts';
 
 /*
  * An undo lowers a replica's revision, and etcd tells no watcher. After --skip-compaction the watches

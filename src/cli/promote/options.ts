@@ -9,7 +9,7 @@ import {
   inDirection,
   type PromotionOptions,
   pickOptions,
-} from '../../contract/promotion/options.ts';
+} from '../../promotion/options.ts';
 import { isTrustedFile, unlessAbsent } from '../pair/find/access.ts';
 import { fileAt } from '../pair/find/candidates.ts';
 import { compare } from '../pair/find/choose.ts';

@@ -16,12 +16,12 @@ import {
   isFence,
   type PromotionOptions,
   withBackgroundLimit,
-} from '../../contract/promotion/options.ts';
+} from '../../promotion/options.ts';
 import {
   type PromotionRequest,
   type PromotionStatus,
   withFlags,
-} from '../../contract/promotion/types.ts';
+} from '../../promotion/types.ts';
 import { socketUrl } from '../../server/admin-client.ts';
 import { hasReturned } from '../../server/status/situation.ts';
 import { isReversedIn, type Status } from '../../server/status/status.ts';

@@ -3,7 +3,7 @@ import type { Logger } from '../../base/logger.ts';
 import { startTask, type Task } from '../../base/tasks.ts';
 import { printable } from '../../base/util/printable.ts';
 import { formatSeconds } from '../../base/util/units.ts';
-import type { PromotionStatus } from '../../contract/promotion/types.ts';
+import type { PromotionStatus } from '../../promotion/types.ts';
 import {
   describeStep,
   describeStepProgress,
@@ -11,7 +11,7 @@ import {
   type ShownStep,
   type StepProgress,
   shownStep,
-} from '../../contract/promotion/types.ts';
+} from '../../promotion/types.ts';
 import { explainWaitFor } from '../../etcd/alarms.ts';
 import type { Status } from '../../server/status/status.ts';
 import { type Line, print } from '../terminal/print.ts';

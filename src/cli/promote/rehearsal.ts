@@ -1,5 +1,5 @@
 import { startTask } from '../../base/tasks.ts';
-import type { PromotionRequest, PromotionStatus } from '../../contract/promotion/types.ts';
+import type { PromotionRequest, PromotionStatus } from '../../promotion/types.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
 import type { Status } from '../../server/status/status.ts';
 import { follow, type Polling } from '../service/follow.ts';

@@ -1,4 +1,4 @@
-import { type PromotionStatus, withFlags } from '../../contract/promotion/types.ts';
+import { type PromotionStatus, withFlags } from '../../promotion/types.ts';
 import { type Line, print } from '../terminal/print.ts';
 import type { Screen } from '../terminal/screen.ts';
 import { closingLines, followUpLines, interimLines, rehearsalPlanLines } from './report.ts';

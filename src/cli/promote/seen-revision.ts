@@ -1,6 +1,6 @@
 import { errorText } from '../../base/errors/errors.ts';
 import type { Context } from '../../config/context.ts';
-import type { SeenRevision } from '../../contract/promotion/types.ts';
+import type { SeenRevision } from '../../promotion/types.ts';
 import { fetchTrustedGateways } from '../pair/find/gateways.ts';
 
 /** A gateway answers from memory. One that hangs must not delay a failover. */

@@ -1,8 +1,8 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { startTask } from '../../base/tasks.ts';
 import { modeFacts } from '../../config/mode-facts.ts';
-import { backgroundFlags, type PromotionOptions } from '../../contract/promotion/options.ts';
-import { requireOwnOutcome } from '../../contract/promotion/outcome.ts';
+import { backgroundFlags, type PromotionOptions } from '../../promotion/options.ts';
+import { requireOwnOutcome } from '../../promotion/outcome.ts';
 import {
   describeStep,
   hasEnded,
@@ -11,7 +11,7 @@ import {
   shownStep,
   withFlags,
   withIgnoredOptions,
-} from '../../contract/promotion/types.ts';
+} from '../../promotion/types.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
 import {
   CANCEL_PROMOTION_PATH,

@@ -4,12 +4,12 @@ import { completeEtcdctl } from '../../clusters/etcdctl-commands.ts';
 import { OtherPairsReader } from '../../clusters/primary/other-pairs.ts';
 import type { Context } from '../../config/context.ts';
 import { modeFacts } from '../../config/mode-facts.ts';
-import { afterLoss } from '../../contract/promotion/lost-writes.ts';
+import { afterLoss } from '../../promotion/lost-writes.ts';
 import {
   type PromotionRequest,
   type PromotionStatus,
   withIgnoredOptions,
-} from '../../contract/promotion/types.ts';
+} from '../../promotion/types.ts';
 import type { StandalonePromotion, StandbyOnlyOptions } from '../../modes/promotion.ts';
 import { clientsFile, readClients, UNEXAMINED } from '../../server/restarts/client-watch.ts';
 import { withRestarts } from '../../server/restarts/facts.ts';

@@ -2,15 +2,15 @@ import { join } from 'node:path';
 import { printable } from '../../base/util/printable.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import { modeFacts } from '../../config/mode-facts.ts';
-import type { UndoPlan } from '../../contract/promotion/undo.ts';
+import type { UndoPlan } from '../../promotion/undo.ts';
 import {
   CONFIRM_CLEANUP,
   describeHold,
   RELEASE_HOLD,
   type WriteHoldStatus,
-} from '../../contract/status/cleanup-status.ts';
-import { RECENT_WRITE_MS } from '../../contract/status/old-source-status.ts';
-import type { UndoStatus } from '../../contract/status/rehearsal-status.ts';
+} from '../../status/cleanup-status.ts';
+import { RECENT_WRITE_MS } from '../../status/old-source-status.ts';
+import type { UndoStatus } from '../../status/rehearsal-status.ts';
 import { hasReturned } from '../../server/status/situation.ts';
 import type { Status } from '../../server/status/status.ts';
 import { advisePutBack, lastWriteLines } from '../failback/report.ts';

@@ -1,8 +1,8 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { admitIn, WHILE_PROMOTING } from '../../base/errors/state-table.ts';
 import { pause } from '../../base/util/pause.ts';
-import { realPromotionError, type UndoPlan } from '../../contract/promotion/undo.ts';
-import { describeUndoStep, type UndoStatus } from '../../contract/status/rehearsal-status.ts';
+import { realPromotionError, type UndoPlan } from '../../promotion/undo.ts';
+import { describeUndoStep, type UndoStatus } from '../../status/rehearsal-status.ts';
 import { UNDO_PATHS } from '../../server/operations/api.ts';
 import type { Status } from '../../server/status/status.ts';
 import { isCopying, StepPrinter } from '../service/follow.ts';

@@ -3,7 +3,7 @@ import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
-import type { PromotionRequest } from '../../contract/promotion/types.ts';
+import type { PromotionRequest } from '../../promotion/types.ts';
 import type { Status } from '../../server/status/status.ts';
 import { modeOf } from '../modes.ts';
 import type { Terminal } from '../terminal/confirm.ts';

@@ -1,5 +1,5 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
-import type { SwitchoverAttempt } from '../../contract/status/switchover-status.ts';
+import type { SwitchoverAttempt } from '../../status/switchover-status.ts';
 import { SWITCHOVER_PATHS } from '../../server/operations/api.ts';
 import type { Status } from '../../server/status/status.ts';
 import {

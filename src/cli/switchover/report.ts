@@ -1,9 +1,9 @@
-import type { Restart } from '../../contract/restarts.ts';
+import type { Restart } from '../../promotion/restarts.ts';
 import type {
   PlannedForwarding,
   SwitchoverAttempt,
   SwitchoverCheck,
-} from '../../contract/status/switchover-status.ts';
+} from '../../status/switchover-status.ts';
 import { clusterName, identifyCluster } from '../terminal/cluster-names.ts';
 import { detail, item, type Line, printableLines, type Text } from '../terminal/print.ts';
 import { formatRestarts } from '../terminal/restart-lines.ts';

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import type { SwitchoverCheck, SwitchoverStatus } from '../../contract/status/switchover-status.ts';
+import type { SwitchoverCheck, SwitchoverStatus } from '../../status/switchover-status.ts';
 import { SWITCHOVER_PATHS } from '../../server/operations/api.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
 import {

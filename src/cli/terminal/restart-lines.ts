@@ -1,4 +1,4 @@
-import { describeRestart, type Restart, type RestartKind } from '../../contract/restarts.ts';
+import { describeRestart, type Restart, type RestartKind } from '../../promotion/restarts.ts';
 import { detail, type Line } from './print.ts';
 import { isVerbose } from './verbose.ts';
 

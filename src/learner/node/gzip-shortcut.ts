@@ -3,7 +3,7 @@ import { compareVersions } from '../../base/model/versions.ts';
 import { startTask, type Task } from '../../base/tasks.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import type { Majority } from '../../clusters/majority/majority.ts';
-import type { Progress } from '../../contract/status/phase.ts';
+import type { Progress } from '../../status/phase.ts';
 import { saveAgreedSnapshot } from '../../download/agreed-snapshot.ts';
 import { LinkProbe } from '../../download/link-probe.ts';
 import {

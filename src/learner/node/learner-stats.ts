@@ -1,4 +1,4 @@
-import type { SourceStats } from '../../contract/status/source-stats.ts';
+import type { SourceStats } from '../../status/source-stats.ts';
 import type { LearnerMembership } from '../membership/learner-member.ts';
 import type { SourceLink } from './source-link.ts';
 

@@ -6,7 +6,7 @@ import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { pause } from '../../base/util/pause.ts';
 import { ownsAllKeys } from '../../checkpoint/scope.ts';
 import type { AuditPosition } from '../../checkpoint/types.ts';
-import { type AuditStatus, describeChangedKeys } from '../../contract/status/audit-status.ts';
+import { type AuditStatus, describeChangedKeys } from '../../status/audit-status.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toBigInt } from '../../etcd/client/int64.ts';
 import { join } from '../../etcd/paging/join.ts';

@@ -1,7 +1,7 @@
 import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
-import type { LeftoverStatus } from '../../contract/status/cleanup-status.ts';
+import type { LeftoverStatus } from '../../status/cleanup-status.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../etcd/client/int64.ts';

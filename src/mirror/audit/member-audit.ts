@@ -3,8 +3,8 @@ import type { Logger } from '../../base/logger.ts';
 import type { DifferingMemberIds } from '../../checkpoint/types.ts';
 import type { ComparedMember } from '../../clusters/compared-member.ts';
 import type { StandbyVoters } from '../../clusters/standby-voters.ts';
-import { type CheckResult, FOUND_BY_CHECK } from '../../contract/status/check-result.ts';
-import { describeMember, type MemberAuditStatus } from '../../contract/status/compared-member.ts';
+import { type CheckResult, FOUND_BY_CHECK } from '../../status/check-result.ts';
+import { describeMember, type MemberAuditStatus } from '../../status/compared-member.ts';
 import type { DestinationWriter } from '../writer/writer.ts';
 
 const FOUND_EARLIER = 'it had lost a write when it was last compared';

@@ -3,7 +3,7 @@ import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { RunContext } from '../../config/context.ts';
-import type { SelfCheckStatus } from '../../contract/status/audit-status.ts';
+import type { SelfCheckStatus } from '../../status/audit-status.ts';
 import { LOGIN_RETRY_MS } from '../../etcd/client/auth-token.ts';
 import type { Comparison, SourceModel } from '../source-api/stream.ts';
 import type { DestinationWriter } from '../writer/writer.ts';

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { isWrittenBySubscriber } from '../../base/model/dubbo.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
-import type { AuditStatus } from '../../contract/status/audit-status.ts';
+import type { AuditStatus } from '../../status/audit-status.ts';
 import type { Change } from '../../old-source/change.ts';
 import type { Evidence } from '../../storage/data-dir/evidence-file.ts';
 import type { States } from './suspects.ts';

@@ -8,7 +8,7 @@ import { seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
 import { configurationOf } from '../../config/configuration.ts';
-import type { Progress } from '../../contract/status/phase.ts';
+import type { Progress } from '../../status/phase.ts';
 import { clusterIdOfSnapshot, verifySnapshotFile } from '../../download/verified-snapshot.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { BootstrapOptions, BootstrapReport } from '../../modes/commands.ts';

@@ -1,8 +1,8 @@
 import type { SyncerError } from '../../base/errors/errors.ts';
 import { refusalIn } from '../../base/errors/state-table.ts';
 import { type CommandForm, promotionForm } from '../../base/model/commands.ts';
-import type { PromotionRequest } from '../../contract/promotion/types.ts';
-import type { HaStatus } from '../../contract/status/ha-status.ts';
+import type { PromotionRequest } from '../../promotion/types.ts';
+import type { HaStatus } from '../../status/ha-status.ts';
 import { ROLES } from '../guards/state-table.ts';
 import type { Role } from './role.ts';
 

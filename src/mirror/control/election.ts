@@ -6,7 +6,7 @@ import { filterHash } from '../../checkpoint/checkpoint.ts';
 import { isActive, readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import { blockerAt, type HaStatus } from '../../contract/status/ha-status.ts';
+import { blockerAt, type HaStatus } from '../../status/ha-status.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { ClusterIds } from '../../server/same-clusters.ts';

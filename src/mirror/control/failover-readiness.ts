@@ -3,16 +3,16 @@ import { promotionOf } from '../../checkpoint/stage.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
 import { PairAccess } from '../../clusters/primary/pair-access.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import type { PromotionIssue } from '../../contract/promotion/issues.ts';
-import { findOptionBlockers } from '../../contract/promotion/option-blockers.ts';
-import { failoverWith, storedOptions } from '../../contract/promotion/options.ts';
-import type { PromotionRequest } from '../../contract/promotion/types.ts';
+import type { PromotionIssue } from '../../promotion/issues.ts';
+import { findOptionBlockers } from '../../promotion/option-blockers.ts';
+import { failoverWith, storedOptions } from '../../promotion/options.ts';
+import type { PromotionRequest } from '../../promotion/types.ts';
 import {
   blockedBy,
   CAN_FAIL_OVER,
   type FailoverStatus,
   undecided,
-} from '../../contract/status/failover-status.ts';
+} from '../../status/failover-status.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import { Poll } from '../../server/status/probes/poll.ts';

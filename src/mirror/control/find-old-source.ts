@@ -7,7 +7,7 @@ import type { Checkpoint } from '../../checkpoint/types.ts';
 import { isActive } from '../../checkpoint/upstream.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
-import type { OldSourceStatus } from '../../contract/status/old-source-status.ts';
+import type { OldSourceStatus } from '../../status/old-source-status.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../etcd/client/int64.ts';

@@ -6,7 +6,7 @@ import { repeat } from '../../base/util/pause.ts';
 import { type Cluster, destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import { ownEndpoints } from '../../clusters/identity.ts';
 import type { Context } from '../../config/context.ts';
-import type { MemberList, MemberLists } from '../../contract/status/member-list.ts';
+import type { MemberList, MemberLists } from '../../status/member-list.ts';
 import type { AlarmName } from '../../etcd/alarms.ts';
 import { urlOf } from '../../etcd/client/endpoint-url.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';

@@ -4,7 +4,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { startTask } from '../../base/tasks.ts';
 import { startRepeating } from '../../base/util/pause.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
-import type { RehearsalStatus } from '../../contract/status/rehearsal-status.ts';
+import type { RehearsalStatus } from '../../status/rehearsal-status.ts';
 import type { SaveOutcome } from '../../old-source/save-rehearsal.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import { refuseDuringRehearsal } from './admission.ts';

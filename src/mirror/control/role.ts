@@ -7,7 +7,7 @@ import {
   isFatalSourceError,
 } from '../../base/errors/error-codes.ts';
 import { isDiskFull, SyncerError } from '../../base/errors/errors.ts';
-import type { Phase } from '../../contract/status/phase.ts';
+import type { Phase } from '../../status/phase.ts';
 
 /*
  * Decides what a process in mirror mode does next. Pure: role-loop.ts carries it out.

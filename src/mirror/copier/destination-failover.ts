@@ -29,7 +29,7 @@ import { OtherPairsReader } from '../../clusters/primary/other-pairs.ts';
 import { PairPoller } from '../../clusters/primary/pair-poller.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import { describeDemotion } from '../../contract/status/copier-status.ts';
+import { describeDemotion } from '../../promotion/copier-status.ts';
 import { urlOf } from '../../etcd/client/endpoint-url.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';

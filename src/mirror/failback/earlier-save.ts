@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import * as z from 'zod';
 import { NATURAL } from '../../base/util/stored-json.ts';
 import { unlessMissing } from '../../base/util/unless-missing.ts';
-import type { SavedData } from '../../contract/status/switchover-status.ts';
+import type { SavedData } from '../../status/switchover-status.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { readSummary, SUMMARY } from '../../storage/saves/summary.ts';
 import type { FailbackRecord } from './record.ts';

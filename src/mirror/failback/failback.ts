@@ -15,7 +15,7 @@ import { replaceCheckpoints, transition } from '../../clusters/overwrite/transit
 import { readClusterView } from '../../clusters/primary/read.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import type { MirrorFailbackPlan, SavedData } from '../../contract/status/switchover-status.ts';
+import type { MirrorFailbackPlan, SavedData } from '../../status/switchover-status.ts';
 import { DatabaseSizes } from '../../download/database-sizes.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { liftWriteFence } from '../../etcd/client/write-fence.ts';

@@ -5,7 +5,7 @@ import { requireEndpoints } from '../../config/required.ts';
 import type {
   FailbackStatus,
   MirrorFailbackPlan,
-} from '../../contract/status/switchover-status.ts';
+} from '../../status/switchover-status.ts';
 import { openSocket } from '../../server/admin-client.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { FailbackApi } from '../../server/operations/api.ts';

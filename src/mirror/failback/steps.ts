@@ -6,7 +6,7 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { Context } from '../../config/context.ts';
-import type { FailbackStatus } from '../../contract/status/switchover-status.ts';
+import type { FailbackStatus } from '../../status/switchover-status.ts';
 import { LOGIN_RETRY_MS } from '../../etcd/client/auth-token.ts';
 import type { ReportedOperation } from '../../server/operations/attempt.ts';
 import type { Operation } from '../../server/operations/step-runner.ts';

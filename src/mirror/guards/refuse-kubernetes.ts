@@ -1,8 +1,8 @@
 import { hasKubernetesKeys } from '../../client-apps/kubernetes.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import { kubernetesRefusal } from '../../contract/promotion/skip-compaction.ts';
-import type { PromotionRequest } from '../../contract/promotion/types.ts';
+import { kubernetesRefusal } from '../../promotion/skip-compaction.ts';
+import type { PromotionRequest } from '../../promotion/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 
 /** Throws CONFIG_INVALID if the request must not skip the compaction. */

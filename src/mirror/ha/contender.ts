@@ -11,7 +11,7 @@ import type { Checkpoint } from '../../checkpoint/types.ts';
 import { isPromoted } from '../../checkpoint/upstream.ts';
 import type { Config } from '../../config/options.ts';
 import { instanceUrl } from '../../config/own-urls.ts';
-import { blockerAt, type HaStatus, type TakeoverBlocker } from '../../contract/status/ha-status.ts';
+import { blockerAt, type HaStatus, type TakeoverBlocker } from '../../status/ha-status.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { ClusterIds } from '../../server/same-clusters.ts';
 import { refusePromoted, validateHistory } from '../writer/validate-checkpoint.ts';

@@ -1,5 +1,5 @@
 import type { SyncerError } from '../../base/errors/errors.ts';
-import type { PassiveStatus } from '../../contract/status/ha-status.ts';
+import type { PassiveStatus } from '../../status/ha-status.ts';
 import type { ClusterIds } from '../../server/same-clusters.ts';
 import type { State } from '../../storage/state/state.ts';
 

@@ -8,7 +8,7 @@ import { pause } from '../../base/util/pause.ts';
 import { readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
-import type { PassiveStatus } from '../../contract/status/ha-status.ts';
+import type { PassiveStatus } from '../../status/ha-status.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { sharesRanges } from '../../ownership/ownership.ts';
 import { MAX_REPLAY_BYTES, type State } from '../../storage/state/state.ts';

@@ -1,5 +1,5 @@
 import { startTask, type Task } from '../../base/tasks.ts';
-import type { Progress } from '../../contract/status/phase.ts';
+import type { Progress } from '../../status/phase.ts';
 
 const UNITS = { loading: 'rows', comparing: 'keys' } as const;
 

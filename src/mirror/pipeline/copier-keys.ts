@@ -20,7 +20,7 @@ import {
 import { transition } from '../../clusters/overwrite/transition.ts';
 import { nestedPrefixOf } from '../../clusters/primary/read.ts';
 import type { Context } from '../../config/context.ts';
-import type { Phase } from '../../contract/status/phase.ts';
+import type { Phase } from '../../status/phase.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { keysUnder } from '../../etcd/client/prefix.ts';
 import { deleteOf, type KeyOp } from '../writer/planner/key-op.ts';

@@ -7,7 +7,7 @@ import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { isOpened, seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { RunContext } from '../../config/context.ts';
-import type { Phase, Progress } from '../../contract/status/phase.ts';
+import type { Phase, Progress } from '../../status/phase.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { Fence } from '../../etcd/client/write-gate.ts';
 import { ownershipOf } from '../../ownership/ownership.ts';

@@ -5,7 +5,7 @@ import { required } from '../../base/util/required.ts';
 import { ownsAllKeys } from '../../checkpoint/scope.ts';
 import { seedingOf, seedingProgressOf } from '../../checkpoint/stage.ts';
 import type { Permit } from '../../clusters/overwrite/gate.ts';
-import type { Progress } from '../../contract/status/phase.ts';
+import type { Progress } from '../../status/phase.ts';
 import type { FormerState } from '../../storage/data-dir/former-state.ts';
 import { openKeySnapshot } from '../../storage/snapshot/key-snapshot-file.ts';
 import { finishLoad, loadLeases, loadRows, loadSorted } from '../../storage/snapshot/load-state.ts';

@@ -13,9 +13,9 @@ import { type ClosedReason, nextEpoch, type PrimaryRecord } from '../../clusters
 import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import type { PromotionIssue } from '../../contract/promotion/issues.ts';
-import { closedRecordIssue, wouldCloseIssues } from '../../contract/promotion/issues.ts';
-import type { PromotionRequest } from '../../contract/promotion/types.ts';
+import type { PromotionIssue } from '../../promotion/issues.ts';
+import { closedRecordIssue, wouldCloseIssues } from '../../promotion/issues.ts';
+import type { PromotionRequest } from '../../promotion/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { compareRevisions } from '../guards/revisions.ts';

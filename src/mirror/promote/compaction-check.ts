@@ -4,8 +4,8 @@ import { ownEndpoints } from '../../clusters/identity.ts';
 import { connectToMember } from '../../clusters/member-client.ts';
 import type { Context } from '../../config/context.ts';
 import { loadLogin, tlsFilesOf } from '../../config/load.ts';
-import { compactionWarnings } from '../../contract/promotion/compaction.ts';
-import { type Port, readCompactionFacts } from '../../contract/promotion/compaction-facts.ts';
+import { compactionWarnings } from '../../promotion/compaction.ts';
+import { type Port, readCompactionFacts } from '../../promotion/compaction-facts.ts';
 import { urlOf } from '../../etcd/client/endpoint-url.ts';
 import { MemberMetrics } from '../../etcd/client/member-metrics.ts';
 

@@ -1,6 +1,6 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import { formatCountOf } from '../../base/util/units.ts';
-import type { PromotionIssue } from '../../contract/promotion/issues.ts';
+import type { PromotionIssue } from '../../promotion/issues.ts';
 import { targetPages } from '../../etcd/paging/key-pages.ts';
 import { listNames, SHOWN_NAMES } from '../../server/restarts/restarts.ts';
 import type { Destination } from '../pipeline/destination.ts';

@@ -5,7 +5,7 @@ import { promotionOf } from '../../checkpoint/stage.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
 import { confirmationCommand } from '../../clusters/primary/record.ts';
 import type { Context } from '../../config/context.ts';
-import { refuseLostPromotion } from '../../contract/promotion/lost-promotion.ts';
+import { refuseLostPromotion } from '../../promotion/lost-promotion.ts';
 import { UNDO_WRITER } from '../rehearsal/take-back.ts';
 
 /**

@@ -1,8 +1,8 @@
 import type { HeldItem } from '../../base/model/auth.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
-import type { PromotionIssue } from '../../contract/promotion/issues.ts';
-import type { RevisionReport } from '../../contract/promotion/types.ts';
-import type { TokenStatus } from '../../contract/restarts.ts';
+import type { PromotionIssue } from '../../promotion/issues.ts';
+import type { RevisionReport } from '../../promotion/types.ts';
+import type { TokenStatus } from '../../promotion/restarts.ts';
 
 /** The destination's write rates, per second. */
 export interface WriteRates {

@@ -10,7 +10,7 @@ import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import { yieldTurn } from '../../base/util/yield-turn.ts';
-import type { PromotionIssue } from '../../contract/promotion/issues.ts';
+import type { PromotionIssue } from '../../promotion/issues.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { leaseDetails } from '../../etcd/client/leases.ts';
 import { quote } from '../../etcd/wire/describe.ts';

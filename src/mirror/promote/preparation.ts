@@ -5,7 +5,7 @@ import type { Permit } from '../../clusters/overwrite/gate.ts';
 import type { Context } from '../../config/context.ts';
 import { EXPLICIT_BUMP_LIMIT_SECONDS } from '../../config/options/promotion.ts';
 import type { PromotionRun } from '../../server/operations/promotion-run.ts';
-import type { PromotionRequest } from '../../contract/promotion/types.ts';
+import type { PromotionRequest } from '../../promotion/types.ts';
 import { hasRevisions } from '../guards/revisions.ts';
 import type { RetireResult } from '../source-api/stream.ts';
 import { isNearQuota } from './kept-history.ts';

@@ -2,7 +2,7 @@ import { ERROR_CODES, isFatalSourceError } from '../../base/errors/error-codes.t
 import { errorText, SyncerError, toOperationError } from '../../base/errors/errors.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
 import { FINISH_REQUEST, type Promotion } from '../../server/operations/promotion-queue.ts';
-import type { PromotionRequest, PromotionStatus } from '../../contract/promotion/types.ts';
+import type { PromotionRequest, PromotionStatus } from '../../promotion/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { describeSave, type SaveOutcome } from '../../old-source/save-rehearsal.ts';
 import type { ModeContext } from '../../server/mode.ts';

@@ -10,7 +10,7 @@ import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { ReplicationConfig } from '../../config/options/replication.ts';
 import type { TxnLimits } from '../../config/txn-limits.ts';
 import { txnLimits } from '../../config/txn-limits.ts';
-import type { PromotionRequest } from '../../contract/promotion/types.ts';
+import type { PromotionRequest } from '../../promotion/types.ts';
 import type { ClusterWriter } from '../../etcd/client/cluster-writer.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';

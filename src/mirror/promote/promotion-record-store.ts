@@ -12,7 +12,7 @@ import type {
 import { type Permit, requirePermit } from '../../clusters/overwrite/gate.ts';
 import { replaceCheckpoints } from '../../clusters/overwrite/transition.ts';
 import type { RecordedOptions } from '../../server/operations/promotion-run.ts';
-import type { PromotionRequest } from '../../contract/promotion/types.ts';
+import type { PromotionRequest } from '../../promotion/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { ReadinessFacts } from './facts.ts';
 import { highestRevision, revisionTarget, shouldRaiseRevision } from './revisions.ts';

@@ -7,8 +7,8 @@ import { promotionOf, promotionRecordOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint, OpenedCheckpoint, Promoted } from '../../checkpoint/types.ts';
 import type { Context, RunContext } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import type { PromotionIssue } from '../../contract/promotion/issues.ts';
-import { dependsOnLoss } from '../../contract/promotion/lost-writes.ts';
+import type { PromotionIssue } from '../../promotion/issues.ts';
+import { dependsOnLoss } from '../../promotion/lost-writes.ts';
 import type { Promotion } from '../../server/operations/promotion-queue.ts';
 import {
   isSameGrace,
@@ -17,15 +17,15 @@ import {
   type PromotionSteps,
   type Step,
 } from '../../server/operations/promotion-run.ts';
-import { readSourceRevision } from '../../contract/promotion/source-revision.ts';
-import { readStoredRevision } from '../../contract/promotion/stored-revision.ts';
+import { readSourceRevision } from '../../promotion/source-revision.ts';
+import { readStoredRevision } from '../../promotion/stored-revision.ts';
 import type {
   Loss,
   PromotionRequest,
   PromotionStatus,
   RevisionReport,
-} from '../../contract/promotion/types.ts';
-import type { Phase } from '../../contract/status/phase.ts';
+} from '../../promotion/types.ts';
+import type { Phase } from '../../status/phase.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { State } from '../../storage/state/state.ts';
 import { hasRevisions } from '../guards/revisions.ts';

@@ -6,11 +6,11 @@ import {
 import { errorText } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import type { Context } from '../../config/context.ts';
-import { failoverWith, storedOptions } from '../../contract/promotion/options.ts';
+import { failoverWith, storedOptions } from '../../promotion/options.ts';
 import { FINISH_REQUEST } from '../../server/operations/promotion-queue.ts';
-import type { PromotionRequest } from '../../contract/promotion/types.ts';
-import { unseenMargin } from '../../contract/promotion/unseen-revisions.ts';
-import type { TokenStatus } from '../../contract/restarts.ts';
+import type { PromotionRequest } from '../../promotion/types.ts';
+import { unseenMargin } from '../../promotion/unseen-revisions.ts';
+import type { TokenStatus } from '../../promotion/restarts.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import {
   askSource,

@@ -6,13 +6,13 @@ import { startTask } from '../../base/tasks.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
-import { SOURCE_TIMEOUT_MS } from '../../contract/promotion/source-wait.ts';
-import { refuseOtherId } from '../../contract/promotion/standby-id.ts';
+import { SOURCE_TIMEOUT_MS } from '../../promotion/source-wait.ts';
+import { refuseOtherId } from '../../promotion/standby-id.ts';
 import {
   type PromotionRequest,
   type PromotionVerdict,
   seenRevisionAt,
-} from '../../contract/promotion/types.ts';
+} from '../../promotion/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { visibleLeaseIds } from '../../etcd/client/leases.ts';

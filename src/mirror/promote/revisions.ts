@@ -1,13 +1,13 @@
 import { countEntriesBetween } from '../../base/model/position.ts';
 import { formatCount, formatCountOf } from '../../base/util/units.ts';
 import { EXPLICIT_BUMP_LIMIT_SECONDS } from '../../config/options/promotion.ts';
-import type { PromotionIssue } from '../../contract/promotion/issues.ts';
-import type { PromotionRequest } from '../../contract/promotion/types.ts';
+import type { PromotionIssue } from '../../promotion/issues.ts';
+import type { PromotionRequest } from '../../promotion/types.ts';
 import {
   MIN_UNSEEN_REVISIONS,
   unseenMargin,
   unseenRevisions,
-} from '../../contract/promotion/unseen-revisions.ts';
+} from '../../promotion/unseen-revisions.ts';
 import { compareRevisions } from '../guards/revisions.ts';
 import type { ReadinessFacts, RevisionWork } from './facts.ts';
 

@@ -1,7 +1,7 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { Context } from '../../config/context.ts';
-import { issueOf, type PromotionIssue } from '../../contract/promotion/issues.ts';
-import type { PromotionRequest } from '../../contract/promotion/types.ts';
+import { issueOf, type PromotionIssue } from '../../promotion/issues.ts';
+import type { PromotionRequest } from '../../promotion/types.ts';
 import { refuseForKubernetes } from '../guards/refuse-kubernetes.ts';
 import { hasRevisions } from '../guards/revisions.ts';
 import { warnIfCompacted } from './kept-history.ts';

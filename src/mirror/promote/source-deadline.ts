@@ -1,5 +1,5 @@
 import { pause } from '../../base/util/pause.ts';
-import { sourceWaitMs } from '../../contract/promotion/source-wait.ts';
+import { sourceWaitMs } from '../../promotion/source-wait.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 
 /** The probe starts this long before the deadline, so a source that responds is rarely probed. */

@@ -5,7 +5,7 @@ import { refuseReplacedDestination } from '../../checkpoint/replaced-destination
 import { seedingProgressOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { showsRehearsal } from '../../clusters/primary/read.ts';
-import type { PromotionIssue } from '../../contract/promotion/issues.ts';
+import type { PromotionIssue } from '../../promotion/issues.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { requireWritable } from '../guards/destination-health.ts';
 import { permitAcquire, REFUSE_NONEMPTY } from '../writer/seeding/on-nonempty.ts';

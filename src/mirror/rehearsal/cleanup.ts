@@ -7,7 +7,7 @@ import { inParallel } from '../../base/util/in-parallel.ts';
 import { RehearsalMarker } from '../../checkpoint/rehearsal-marker.ts';
 import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import { CONFIRM_CLEANUP, listNames } from '../../contract/status/cleanup-status.ts';
+import { CONFIRM_CLEANUP, listNames } from '../../status/cleanup-status.ts';
 import type { ClusterWriter } from '../../etcd/client/cluster-writer.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { toBigInt, toNumber } from '../../etcd/client/int64.ts';

@@ -26,7 +26,7 @@ import type { UndoEvidence } from '../../clusters/overwrite/evidence.ts';
 import { findObjection, type Permit, requirePermit } from '../../clusters/overwrite/gate.ts';
 import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
-import { refuseOtherId } from '../../contract/promotion/standby-id.ts';
+import { refuseOtherId } from '../../promotion/standby-id.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { toId, toNumber } from '../../etcd/client/int64.ts';

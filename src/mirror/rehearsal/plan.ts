@@ -16,7 +16,7 @@ import { sourceCluster } from '../../clusters/cluster.ts';
 import { findObjection } from '../../clusters/overwrite/gate.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import { describeDivergence, type UndoPlan } from '../../contract/promotion/undo.ts';
+import { describeDivergence, type UndoPlan } from '../../promotion/undo.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { readHeader } from '../../etcd/client/header.ts';

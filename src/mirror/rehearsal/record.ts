@@ -3,7 +3,7 @@ import { type ByteString, EMPTY_BYTES, fromByteString } from '../../base/model/b
 import { decodeJson, NATURAL } from '../../base/util/stored-json.ts';
 import { RehearsalMarker } from '../../checkpoint/rehearsal-marker.ts';
 import type { OpenedCheckpoint } from '../../checkpoint/types.ts';
-import type { RehearsalStatus } from '../../contract/status/rehearsal-status.ts';
+import type { RehearsalStatus } from '../../status/rehearsal-status.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { BASELINE, readBaseline } from './baseline.ts';
 

@@ -6,7 +6,7 @@ import type { Checkpoint, DiscardedWrites } from '../../checkpoint/types.ts';
 import type { Permit } from '../../clusters/overwrite/gate.ts';
 import { transition } from '../../clusters/overwrite/transition.ts';
 import { encodePrimaryRecord, primaryKey } from '../../clusters/primary/record.ts';
-import type { PromotionRequest } from '../../contract/promotion/types.ts';
+import type { PromotionRequest } from '../../promotion/types.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeDeleteOp, writeModCompare, writePutOp } from '../../etcd/wire/txn-encode.ts';
 import type { SaveOutcome } from '../../old-source/save-rehearsal.ts';

@@ -5,7 +5,7 @@ import { retry } from '../../base/util/retry.ts';
 import { isSuccessor } from '../../base/util/successor-id.ts';
 import { checkpointKey } from '../../checkpoint/checkpoint.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
-import type { RehearsalStatus } from '../../contract/status/rehearsal-status.ts';
+import type { RehearsalStatus } from '../../status/rehearsal-status.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import { MIN_BALLAST_BYTES } from '../../storage/data-dir/ballast.ts';

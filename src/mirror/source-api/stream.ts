@@ -3,8 +3,8 @@ import type { HeldItem } from '../../base/model/auth.ts';
 import type { Applied } from '../../base/model/changes.ts';
 import type { Position, SourceEntry, SourceKind } from '../../base/model/position.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
-import type { Progress } from '../../contract/status/phase.ts';
-import type { SourceProgress, SourceStats } from '../../contract/status/source-stats.ts';
+import type { Progress } from '../../status/phase.ts';
+import type { SourceProgress, SourceStats } from '../../status/source-stats.ts';
 
 /* The interface through which mirror mode reads an open source. */
 

@@ -9,7 +9,7 @@ import { destinationCluster } from '../../clusters/cluster.ts';
 import type { OpenDestination, PairAccess } from '../../clusters/primary/pair-access.ts';
 import { PairPoller } from '../../clusters/primary/pair-poller.ts';
 import type { Context } from '../../config/context.ts';
-import type { TokenStatus } from '../../contract/restarts.ts';
+import type { TokenStatus } from '../../promotion/restarts.ts';
 import {
   compareIssuers,
   INDEX_SLACK,

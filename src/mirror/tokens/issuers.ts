@@ -11,7 +11,7 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import { withTimeout } from '../../base/util/pause.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
-import type { TokenStatus } from '../../contract/restarts.ts';
+import type { TokenStatus } from '../../promotion/restarts.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { type Evidence, evidenceFile } from '../../storage/data-dir/evidence-file.ts';
 

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { keyFields } from '../../base/model/bytes.ts';
-import type { WrittenByBoth } from '../../contract/status/switchover-status.ts';
+import type { WrittenByBoth } from '../../status/switchover-status.ts';
 import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { DELETIONS_FILE, readDeletionLog } from '../deletions/deletion-log.ts';
 import type { Save } from './folder.ts';

@@ -13,7 +13,7 @@ import { requirePermit } from '../../clusters/overwrite/gate.ts';
 import { decodePrimaryRecord, primaryKey } from '../../clusters/primary/record.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import type { OldSourceStatus } from '../../contract/status/old-source-status.ts';
+import type { OldSourceStatus } from '../../status/old-source-status.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toBigInt, toId, toNumber } from '../../etcd/client/int64.ts';

@@ -1,6 +1,6 @@
 import { errorText } from '../../base/errors/errors.ts';
 import type { Context } from '../../config/context.ts';
-import type { WriteFenceStatus } from '../../contract/status/old-source-status.ts';
+import type { WriteFenceStatus } from '../../status/old-source-status.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { Probe } from '../probe.ts';
 import type { PromotedCluster } from '../promoted-writes.ts';

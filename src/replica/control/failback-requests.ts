@@ -1,5 +1,5 @@
 import { required } from '../../base/util/required.ts';
-import type { FailbackCheck, FailbackStatus } from '../../contract/status/switchover-status.ts';
+import type { FailbackCheck, FailbackStatus } from '../../status/switchover-status.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { failbackRefused } from '../core/admission.ts';

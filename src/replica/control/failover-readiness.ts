@@ -5,7 +5,7 @@ import {
   CAN_FAIL_OVER,
   type FailoverStatus,
   undecided,
-} from '../../contract/status/failover-status.ts';
+} from '../../status/failover-status.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import { Poll } from '../../server/status/probes/poll.ts';
 import { requireRoomForRecords } from '../../storage/data-dir/write-check.ts';

@@ -9,7 +9,7 @@ import { sourceCluster } from '../../clusters/cluster.ts';
 import { readClusterView } from '../../clusters/primary/read.ts';
 import { isOvertaken } from '../../clusters/primary/review.ts';
 import type { Config } from '../../config/options.ts';
-import { MIN_SKIPPED_REVISIONS } from '../../contract/promotion/skip-plan.ts';
+import { MIN_SKIPPED_REVISIONS } from '../../promotion/skip-plan.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import { findCluster, refuseOtherSource } from '../../learner/membership/learner-member.ts';
 import type { SourceAccess } from '../../learner/membership/source-access.ts';

@@ -5,7 +5,7 @@ import type { TlsSource } from '../../base/tls/tls.ts';
 import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { RunContext } from '../../config/context.ts';
-import { refuseLostPromotion } from '../../contract/promotion/lost-promotion.ts';
+import { refuseLostPromotion } from '../../promotion/lost-promotion.ts';
 import { removeLearner, removeStoredLearner } from '../../learner/membership/remove-learner.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import { PeerHttp } from '../../transport/peer-http.ts';

@@ -6,7 +6,7 @@ import { pause, repeat } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { retry } from '../../base/util/retry.ts';
 import { advertiseUrls, instanceUrl, standbyAdvertiseUrls } from '../../config/own-urls.ts';
-import { blockerAt, type HaStatus } from '../../contract/status/ha-status.ts';
+import { blockerAt, type HaStatus } from '../../status/ha-status.ts';
 import type { LearnerMembership } from '../../learner/membership/learner-member.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { ClusterIds } from '../../server/same-clusters.ts';

@@ -1,6 +1,6 @@
 import { required } from '../../base/util/required.ts';
-import type { UndoStatus } from '../../contract/status/rehearsal-status.ts';
-import type { FailbackStatus, SwitchoverAttempt } from '../../contract/status/switchover-status.ts';
+import type { UndoStatus } from '../../status/rehearsal-status.ts';
+import type { FailbackStatus, SwitchoverAttempt } from '../../status/switchover-status.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { OperationSlot } from '../../server/operations/controller.ts';
 import type { State } from '../core/role.ts';

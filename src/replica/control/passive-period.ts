@@ -2,7 +2,7 @@ import { isSourceAccessDenied } from '../../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { pause, repeat } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
-import { blockerAt, type TakeoverBlocker } from '../../contract/status/ha-status.ts';
+import { blockerAt, type TakeoverBlocker } from '../../status/ha-status.ts';
 import { LOGIN_RETRY_MS } from '../../etcd/client/auth-token.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isFatal } from '../../learner/ha/passive-errors.ts';

@@ -6,7 +6,7 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import { repeat } from '../../base/util/pause.ts';
 import { SerialQueue } from '../../base/util/serial-queue.ts';
 import { switchoverAdvertiseUrls } from '../../config/own-urls.ts';
-import type { MemberLists } from '../../contract/status/member-list.ts';
+import type { MemberLists } from '../../status/member-list.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { ProcessEvent, State, SwitchoverState } from '../core/role.ts';
 import { ClusterObserver, type ObserverHost } from '../observe/cluster-observer.ts';

@@ -3,7 +3,7 @@ import { repeat } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { findObjection } from '../../clusters/overwrite/gate.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
-import type { RehearsalStatus } from '../../contract/status/rehearsal-status.ts';
+import type { RehearsalStatus } from '../../status/rehearsal-status.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import { needsOwner, type ProcessEvent, type State } from '../core/role.ts';
 import type { UndoState } from '../core/undo.ts';

@@ -1,6 +1,6 @@
 import { required } from '../../base/util/required.ts';
 import type { Config } from '../../config/options.ts';
-import type { SwitchoverCheck, SwitchoverStatus } from '../../contract/status/switchover-status.ts';
+import type { SwitchoverCheck, SwitchoverStatus } from '../../status/switchover-status.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { switchoverRefused } from '../core/admission.ts';

@@ -1,7 +1,7 @@
 import type { SyncerError } from '../../base/errors/errors.ts';
 import type { Promotion } from '../../server/operations/promotion-queue.ts';
 import { type PromotionFindings, PromotionRun } from '../../server/operations/promotion-run.ts';
-import type { PromotionRequest, PromotionStatus } from '../../contract/promotion/types.ts';
+import type { PromotionRequest, PromotionStatus } from '../../promotion/types.ts';
 
 /**
  * Stands in for a promotion that was requested before replica mode had connected to the standby. It

@@ -4,7 +4,7 @@ import {
   CAN_FAIL_OVER,
   type FailoverStatus,
   undecided,
-} from '../../contract/status/failover-status.ts';
+} from '../../status/failover-status.ts';
 import { promotedElsewhere } from '../member-lists/promotion-mark.ts';
 import { type CampaignBlocker, findCampaignBlocker } from '../core/role.ts';
 import { describeFailoverBlocker } from '../promote/failover-blocker.ts';

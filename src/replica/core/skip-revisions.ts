@@ -4,7 +4,7 @@ import { Writer } from '../../etcd/wire/cursor.ts';
  * In replica mode the standby continues the source's revisions. After a failover, clients may have
  * seen source revisions that were never replicated, and the standby must not reuse those for other
  * writes. It therefore skips an estimated number of revisions, through dummy writes that
- * etcd-syncer appends to its log. contract/promotion/skip-plan.ts decides how many.
+ * etcd-syncer appends to its log. promotion/skip-plan.ts decides how many.
  */
 
 /** A long skip is written in rounds of this many, because the leader keeps its entries in memory. */

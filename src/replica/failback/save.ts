@@ -6,7 +6,7 @@ import { sourceCluster } from '../../clusters/cluster.ts';
 import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
-import type { SavedData } from '../../contract/status/switchover-status.ts';
+import type { SavedData } from '../../status/switchover-status.ts';
 import { type DatabaseSize, DatabaseSizes } from '../../download/database-sizes.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { forkAt, saveOldSource } from '../../old-source/save.ts';

@@ -6,7 +6,7 @@ import { pause } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { Permit } from '../../clusters/overwrite/gate.ts';
-import type { SavedData } from '../../contract/status/switchover-status.ts';
+import type { SavedData } from '../../status/switchover-status.ts';
 import type { FencedMember } from '../virtual-members/running-cluster.ts';
 import { failbackRefused } from '../core/admission.ts';
 import { termBefore } from '../core/claim.ts';

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Position } from '../../base/model/position.ts';
 import type { RunContext } from '../../config/context.ts';
-import type { PassiveStatus } from '../../contract/status/ha-status.ts';
+import type { PassiveStatus } from '../../status/ha-status.ts';
 import { corruptFeed } from '../../learner/ha/feed-frames.ts';
 import { withoutFatalErrors } from '../../learner/ha/passive-errors.ts';
 import { openRemote, type RunningSyncer } from '../../server/admin-client.ts';

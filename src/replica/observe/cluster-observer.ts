@@ -10,7 +10,7 @@ import { type Cluster, destinationCluster, sourceCluster } from '../../clusters/
 import type { Context } from '../../config/context.ts';
 import { peerFilesOf, standbyFilesOf } from '../../config/load.ts';
 import { standbyAdvertiseUrls, switchoverAdvertiseUrls } from '../../config/own-urls.ts';
-import type { MemberList, MemberLists } from '../../contract/status/member-list.ts';
+import type { MemberList, MemberLists } from '../../status/member-list.ts';
 import { peersOf } from '../../learner/membership/learner-member.ts';
 import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
 import { hasPublished } from '../member-lists/attributes.ts';

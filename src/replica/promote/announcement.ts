@@ -7,7 +7,7 @@ import {
 } from '../../clusters/primary/highest-epoch.ts';
 import { nextEpoch, type PrimaryRecord, type Roles } from '../../clusters/primary/record.ts';
 import type { Context } from '../../config/context.ts';
-import type { PromotionIssue } from '../../contract/promotion/issues.ts';
+import type { PromotionIssue } from '../../promotion/issues.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
 import { txnAsRoot } from '../core/skip-revisions.ts';
 import {

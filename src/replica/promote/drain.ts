@@ -5,7 +5,7 @@ import { startTask } from '../../base/tasks.ts';
 import { pause } from '../../base/util/pause.ts';
 import { whileAdvancing } from '../../base/util/while-advancing.ts';
 import type { PromotionRun } from '../../server/operations/promotion-run.ts';
-import { SOURCE_TIMEOUT_MS, sourceWaitMs } from '../../contract/promotion/source-wait.ts';
+import { SOURCE_TIMEOUT_MS, sourceWaitMs } from '../../promotion/source-wait.ts';
 import { describeProblems, type Problem } from '../core/readiness.ts';
 import {
   FAILOVER_BLOCKERS,

@@ -7,7 +7,7 @@ import {
   MIN_SKIPPED_REVISIONS,
   type Outage,
   planSkip,
-} from '../../contract/promotion/skip-plan.ts';
+} from '../../promotion/skip-plan.ts';
 import type { PendingSkip } from '../core/promotion-state.ts';
 import type { ReplicaSession } from '../session/session.ts';
 import type { Reported } from './promotable.ts';

@@ -13,8 +13,8 @@ import {
 import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import type { PromotionIssue } from '../../contract/promotion/issues.ts';
-import { closedRecordIssue } from '../../contract/promotion/issues.ts';
+import type { PromotionIssue } from '../../promotion/issues.ts';
+import { closedRecordIssue } from '../../promotion/issues.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { FAILURE, writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';

@@ -6,19 +6,19 @@ import { pause, untilAborted, withTimeout } from '../../base/util/pause.ts';
 import { retry, retryFileAccess } from '../../base/util/retry.ts';
 import type { MemberProbe } from '../../clusters/serving.ts';
 import type { RunContext } from '../../config/context.ts';
-import type { PromotionIssue } from '../../contract/promotion/issues.ts';
+import type { PromotionIssue } from '../../promotion/issues.ts';
 import {
   jumpToCover,
   mayMislead,
   planSkip,
   type SkipOptions,
   type SkipPlan,
-} from '../../contract/promotion/skip-plan.ts';
+} from '../../promotion/skip-plan.ts';
 import {
   type SourceRevision,
   trackSourceRevision,
-} from '../../contract/promotion/source-revision.ts';
-import { hasRecentAttempt } from '../../contract/status/cleanup-status.ts';
+} from '../../promotion/source-revision.ts';
+import { hasRecentAttempt } from '../../status/cleanup-status.ts';
 import type { ClientStreams } from '../../download/database-sizes.ts';
 import type { AlarmName } from '../../etcd/alarms.ts';
 import { WRITE_FENCE_ID } from '../../etcd/client/write-fence.ts';

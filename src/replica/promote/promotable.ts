@@ -1,10 +1,10 @@
 import type { DifferingMember } from '../../clusters/differing-members.ts';
 import type { MemberProbe } from '../../clusters/serving.ts';
-import type { PromotionIssue } from '../../contract/promotion/issues.ts';
+import type { PromotionIssue } from '../../promotion/issues.ts';
 import type { RecordedOptions } from '../../server/operations/promotion-run.ts';
-import type { SkipOptions, SkipPlan } from '../../contract/promotion/skip-plan.ts';
-import type { SourceRevision } from '../../contract/promotion/source-revision.ts';
-import type { PromotionRequest } from '../../contract/promotion/types.ts';
+import type { SkipOptions, SkipPlan } from '../../promotion/skip-plan.ts';
+import type { SourceRevision } from '../../promotion/source-revision.ts';
+import type { PromotionRequest } from '../../promotion/types.ts';
 import type { ClientStreams } from '../../download/database-sizes.ts';
 import type { AlarmName } from '../../etcd/alarms.ts';
 import type { EndReason } from '../core/end-reason.ts';

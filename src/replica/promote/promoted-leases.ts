@@ -7,7 +7,7 @@ import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
-import type { PromotionStatus } from '../../contract/promotion/types.ts';
+import type { PromotionStatus } from '../../promotion/types.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { leaseIds } from '../../etcd/client/leases.ts';
 import { type DestinationAccess, openVerifiedStandby } from '../observe/standby-client.ts';

@@ -7,39 +7,39 @@ import { withTimeout } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import { formatCount } from '../../base/util/units.ts';
 import { findNotServing, waitLimitMs } from '../../clusters/serving.ts';
-import type { PromotionIssue } from '../../contract/promotion/issues.ts';
+import type { PromotionIssue } from '../../promotion/issues.ts';
 import {
   alarmIssue,
   issueOf,
   MAY_KEEP_LOST_WRITES,
   missedWritesIssue,
   wouldCloseIssues,
-} from '../../contract/promotion/issues.ts';
-import { dependsOnLoss } from '../../contract/promotion/lost-writes.ts';
+} from '../../promotion/issues.ts';
+import { dependsOnLoss } from '../../promotion/lost-writes.ts';
 import type { Promotion } from '../../server/operations/promotion-queue.ts';
 import {
   isSameGrace,
   PromotionRun,
   type PromotionSteps,
 } from '../../server/operations/promotion-run.ts';
-import { kubernetesRefusal } from '../../contract/promotion/skip-compaction.ts';
+import { kubernetesRefusal } from '../../promotion/skip-compaction.ts';
 import {
   COST_OF_JUMP,
   mayMislead,
   RATE_MARGIN,
   type SkipEffect,
   type SkipPlan,
-} from '../../contract/promotion/skip-plan.ts';
-import { warnOfLead } from '../../contract/promotion/source-revision.ts';
-import { refuseOtherId } from '../../contract/promotion/standby-id.ts';
+} from '../../promotion/skip-plan.ts';
+import { warnOfLead } from '../../promotion/source-revision.ts';
+import { refuseOtherId } from '../../promotion/standby-id.ts';
 import {
   type Loss,
   type PromotionRequest,
   type PromotionStatus,
   type RevisionReport,
   seenRevisionAt,
-} from '../../contract/promotion/types.ts';
-import type { Phase } from '../../contract/status/phase.ts';
+} from '../../promotion/types.ts';
+import type { Phase } from '../../status/phase.ts';
 import { type AlarmName, SOURCE_WAS_FULL, warnOfAlarm } from '../../etcd/alarms.ts';
 import { describeProblem } from '../core/readiness.ts';
 import { effectOfJump, type ResetPlan, warnOfReset } from '../seeding/watch-reset.ts';

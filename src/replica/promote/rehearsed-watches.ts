@@ -1,5 +1,5 @@
-import type { PromotionIssue } from '../../contract/promotion/issues.ts';
-import type { PromotionRequest } from '../../contract/promotion/types.ts';
+import type { PromotionIssue } from '../../promotion/issues.ts';
+import type { PromotionRequest } from '../../promotion/types.ts';
 
 /**
  * A watch moves on only when it receives an event. The others still wait at a revision that both

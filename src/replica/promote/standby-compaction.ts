@@ -1,6 +1,6 @@
 import type { Context } from '../../config/context.ts';
-import { compactionWarnings } from '../../contract/promotion/compaction.ts';
-import { readCompactionFacts } from '../../contract/promotion/compaction-facts.ts';
+import { compactionWarnings } from '../../promotion/compaction.ts';
+import { readCompactionFacts } from '../../promotion/compaction-facts.ts';
 import { ClientPorts, type ClientPortsOptions } from '../peer/client-ports.ts';
 
 /**

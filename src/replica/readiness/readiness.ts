@@ -8,7 +8,7 @@ import { repeat } from '../../base/util/pause.ts';
 import { retryFileAccess } from '../../base/util/retry.ts';
 import type { Majority } from '../../clusters/majority/majority.ts';
 import type { RunContext } from '../../config/context.ts';
-import { type CheckResult, FOUND_BY_CHECK } from '../../contract/status/check-result.ts';
+import { type CheckResult, FOUND_BY_CHECK } from '../../status/check-result.ts';
 import { LOGIN_RETRY_MS } from '../../etcd/client/auth-token.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';

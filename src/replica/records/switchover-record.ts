@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { errorText } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { HEX_ID, hexIds, NATURAL } from '../../base/util/stored-json.ts';
-import type { SavedData, SwitchoverCheck } from '../../contract/status/switchover-status.ts';
+import type { SavedData, SwitchoverCheck } from '../../status/switchover-status.ts';
 import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { formatId } from '../../transport/peer-http.ts';

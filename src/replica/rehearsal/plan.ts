@@ -13,7 +13,7 @@ import type { Config } from '../../config/options.ts';
 import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
 import { isWildcard } from '../../config/values.ts';
 import { onAllPaths } from '../../config/virtual-urls.ts';
-import { describeDivergence } from '../../contract/promotion/undo.ts';
+import { describeDivergence } from '../../promotion/undo.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import { refuseOtherSource } from '../../learner/membership/learner-member.ts';

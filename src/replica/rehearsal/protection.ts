@@ -2,7 +2,7 @@ import type { InheritedLeases } from '../../client-apps/inherited-leases/inherit
 import type { InheritedLeasesStatus } from '../../client-apps/inherited-leases/status.ts';
 import { isDiskFull, toSyncerError } from '../../base/errors/errors.ts';
 import { pause, repeat } from '../../base/util/pause.ts';
-import type { HaStatus } from '../../contract/status/ha-status.ts';
+import type { HaStatus } from '../../status/ha-status.ts';
 import { isFatal } from '../../learner/ha/passive-errors.ts';
 import { openSource } from '../../learner/membership/source-access.ts';
 import { openLearnerStorage } from '../../learner/storage.ts';

@@ -5,7 +5,7 @@ import { backoffMs } from '../../base/util/backoff.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, untilAborted } from '../../base/util/pause.ts';
 import type { RunContext } from '../../config/context.ts';
-import type { SourceStatus } from '../../contract/status/source-status.ts';
+import type { SourceStatus } from '../../status/source-status.ts';
 import { acquireLearner } from '../../learner/membership/acquire-learner.ts';
 import type { LearnerMembership } from '../../learner/membership/learner-member.ts';
 import { requireKnownLearner, type SourceAccess } from '../../learner/membership/source-access.ts';

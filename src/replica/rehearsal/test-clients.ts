@@ -3,7 +3,7 @@ import { FROM_KEY } from '../../base/model/ranges.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, withTimeout } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
-import { CONFIRM_CLEANUP } from '../../contract/status/cleanup-status.ts';
+import { CONFIRM_CLEANUP } from '../../status/cleanup-status.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { openStandbyClient } from '../observe/standby-client.ts';
 import type { PromotionToUndo } from '../records/undo-record.ts';

@@ -4,7 +4,7 @@ import {
   CONFIRM_CLEANUP,
   describeAttempts,
   type WriteHoldStatus,
-} from '../../contract/status/cleanup-status.ts';
+} from '../../status/cleanup-status.ts';
 import type { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import { formatId } from '../../transport/peer-http.ts';
 

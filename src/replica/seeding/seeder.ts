@@ -6,7 +6,7 @@ import { requireFreeSpace } from '../../base/util/files.ts';
 import { agreementOn, type Majority } from '../../clusters/majority/majority.ts';
 import type { Answer } from '../../clusters/overwrite/answer.ts';
 import type { Permit } from '../../clusters/overwrite/gate.ts';
-import type { Progress } from '../../contract/status/phase.ts';
+import type { Progress } from '../../status/phase.ts';
 import { saveAgreedSnapshot } from '../../download/agreed-snapshot.ts';
 import type { DatabaseSizes } from '../../download/database-sizes.ts';
 import { saveVerifiedSnapshot } from '../../download/intact-snapshot.ts';

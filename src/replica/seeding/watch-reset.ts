@@ -10,7 +10,7 @@ import { required } from '../../base/util/required.ts';
 import { formatCount } from '../../base/util/units.ts';
 import { requirePermit } from '../../clusters/overwrite/gate.ts';
 import type { Context } from '../../config/context.ts';
-import { CANCELS_IDLE_WATCHES, type SkipEffect } from '../../contract/promotion/skip-plan.ts';
+import { CANCELS_IDLE_WATCHES, type SkipEffect } from '../../promotion/skip-plan.ts';
 import { saveVerifiedSnapshot } from '../../download/intact-snapshot.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import type { TreePages } from '../../etcd/bbolt/tree-pages.ts';

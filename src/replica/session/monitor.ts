@@ -1,6 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { RunContext } from '../../config/context.ts';
-import type { Progress } from '../../contract/status/phase.ts';
+import type { Progress } from '../../status/phase.ts';
 import type { SourceLink } from '../../learner/node/source-link.ts';
 import type { Traffic } from '../../server/status/history.ts';
 import type { Stall, StallSample } from '../../server/status/progress/stall.ts';

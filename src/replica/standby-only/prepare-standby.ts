@@ -12,8 +12,8 @@ import {
   maxWrittenBump,
   planStandbyOnlySkip,
   type SkipEffect,
-} from '../../contract/promotion/skip-plan.ts';
-import { type PromotionRequest, seenRevisionAt } from '../../contract/promotion/types.ts';
+} from '../../promotion/skip-plan.ts';
+import { type PromotionRequest, seenRevisionAt } from '../../promotion/types.ts';
 import { SOURCE_WAS_FULL } from '../../etcd/alarms.ts';
 import { EntryType } from '../../etcd/wire/types.ts';
 import { requestId } from '../../learner/membership/request-id.ts';

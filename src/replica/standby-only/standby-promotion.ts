@@ -9,19 +9,19 @@ import { required } from '../../base/util/required.ts';
 import { formatCount } from '../../base/util/units.ts';
 import { findNotServing, waitLimitMs } from '../../clusters/serving.ts';
 import type { Context } from '../../config/context.ts';
-import type { PromotionIssue } from '../../contract/promotion/issues.ts';
+import type { PromotionIssue } from '../../promotion/issues.ts';
 import {
   alarmIssue,
   issueOf,
   MAY_KEEP_LOST_WRITES,
   wouldCloseIssues,
-} from '../../contract/promotion/issues.ts';
+} from '../../promotion/issues.ts';
 import {
   type PromotionFindings,
   PromotionRun,
   type Step,
 } from '../../server/operations/promotion-run.ts';
-import { kubernetesRefusal } from '../../contract/promotion/skip-compaction.ts';
+import { kubernetesRefusal } from '../../promotion/skip-compaction.ts';
 import {
   COST_OF_JUMP,
   MAX_JUMP,
@@ -30,13 +30,13 @@ import {
   planStandbyOnlySkip,
   type SkipEffect,
   warnOfEntries,
-} from '../../contract/promotion/skip-plan.ts';
+} from '../../promotion/skip-plan.ts';
 import {
   optionFlags,
   type PromotionRequest,
   type PromotionStatus,
   seenRevisionAt,
-} from '../../contract/promotion/types.ts';
+} from '../../promotion/types.ts';
 import { SOURCE_WAS_FULL } from '../../etcd/alarms.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import type { StandbyOnlyOptions } from '../../modes/promotion.ts';

@@ -1,9 +1,9 @@
 import * as z from 'zod';
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Context } from '../../config/context.ts';
-import { storeRevision } from '../../contract/promotion/stored-revision.ts';
-import { type FailoverStatus, undecided } from '../../contract/status/failover-status.ts';
-import type { HaStatus } from '../../contract/status/ha-status.ts';
+import { storeRevision } from '../../promotion/stored-revision.ts';
+import { type FailoverStatus, undecided } from '../../status/failover-status.ts';
+import type { HaStatus } from '../../status/ha-status.ts';
 import { openRemote } from '../admin-client.ts';
 import type { Mode } from '../mode.ts';
 import { Poll } from '../status/probes/poll.ts';

@@ -4,7 +4,7 @@ import {
   CHECK_RESULT,
   CHECK_RESULT_PATH,
   type CheckResult,
-} from '../../contract/status/check-result.ts';
+} from '../../status/check-result.ts';
 import type { Route } from './routes.ts';
 
 const MAX_BYTES = 4_096;

@@ -2,9 +2,9 @@ import type { IncomingMessage } from 'node:http';
 import * as z from 'zod';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
-import { failoverWith, isFence, type PromotionOptions } from '../../contract/promotion/options.ts';
+import { failoverWith, isFence, type PromotionOptions } from '../../promotion/options.ts';
 import type { PromotionQueue } from '../operations/promotion-queue.ts';
-import type { PromotionRequest, SeenRevision } from '../../contract/promotion/types.ts';
+import type { PromotionRequest, SeenRevision } from '../../promotion/types.ts';
 import type { Route } from './routes.ts';
 
 const count = z.number().int().min(0).max(Number.MAX_SAFE_INTEGER);

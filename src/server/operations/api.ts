@@ -1,12 +1,12 @@
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
-import type { UndoPlan } from '../../contract/promotion/undo.ts';
-import type { UndoStatus } from '../../contract/status/rehearsal-status.ts';
+import type { UndoPlan } from '../../promotion/undo.ts';
+import type { UndoStatus } from '../../status/rehearsal-status.ts';
 import type {
   FailbackStatus,
   SwitchoverCheck,
   SwitchoverStatus,
-} from '../../contract/status/switchover-status.ts';
+} from '../../status/switchover-status.ts';
 
 /* The operations that a mode can offer, and the paths to which commands post them. */
 

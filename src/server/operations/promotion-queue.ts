@@ -1,13 +1,13 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { LEASE_LIMIT_SECONDS } from '../../config/options/promotion.ts';
-import type { MirrorOutcome } from '../../contract/restarts.ts';
-import type { Phase } from '../../contract/status/phase.ts';
-import type { SkipEffect } from '../../contract/promotion/skip-plan.ts';
+import type { MirrorOutcome } from '../../promotion/restarts.ts';
+import type { Phase } from '../../status/phase.ts';
+import type { SkipEffect } from '../../promotion/skip-plan.ts';
 import {
   type PromotionRequest,
   type PromotionStatus,
   promoteCommandLine,
-} from '../../contract/promotion/types.ts';
+} from '../../promotion/types.ts';
 
 /**
  * A placeholder request for finishing a promotion that an earlier process started. The real options

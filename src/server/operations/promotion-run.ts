@@ -4,22 +4,22 @@ import type { Logger } from '../../base/logger.ts';
 import type { PromotionStep } from '../../base/model/promotion-step.ts';
 import { type DifferingMember, withoutDiffering } from '../../clusters/differing-members.ts';
 import { type NotServing, warnOfNotServing } from '../../clusters/serving.ts';
-import type { Phase } from '../../contract/status/phase.ts';
+import type { Phase } from '../../status/phase.ts';
 import { StepRunner } from './step-runner.ts';
 import {
   differingMemberIssue,
   issueOf,
   type PromotionIssue,
-} from '../../contract/promotion/issues.ts';
-import { afterLoss, warnOfCompaction } from '../../contract/promotion/lost-writes.ts';
-import { failoverWith } from '../../contract/promotion/options.ts';
-import { StepMeter } from '../../contract/promotion/step-meter.ts';
+} from '../../promotion/issues.ts';
+import { afterLoss, warnOfCompaction } from '../../promotion/lost-writes.ts';
+import { failoverWith } from '../../promotion/options.ts';
+import { StepMeter } from '../../promotion/step-meter.ts';
 import {
   type Loss,
   optionFlags,
   type PromotionRequest,
   type PromotionStatus,
-} from '../../contract/promotion/types.ts';
+} from '../../promotion/types.ts';
 
 export type Step = (signal: AbortSignal) => Promise<unknown>;
 

@@ -161,7 +161,7 @@ function render(status) {
   setText('about', `version ${status.version}, up ${seconds(status.uptime_seconds)}`);
 }
 
-/** @param {import('../../contract/status/assessment.ts').Verdict} verdict */
+/** @param {import('../../status/assessment.ts').Verdict} verdict */
 function showVerdict({ state, text, detail, since, action }, background = '') {
   byId('verdict').dataset.state = state;
   byId('phase').dataset.state = state;

@@ -109,7 +109,7 @@ function taskItem({ step, detail, done = 0, total, stalled }) {
   return item;
 }
 
-/** @param {import('../../contract/restarts.ts').Restart} restart */
+/** @param {import('../../promotion/restarts.ts').Restart} restart */
 function restartItem({ clients, reason, remedy }) {
   const advice = remedy === undefined ? [] : rich(` To avoid that, ${remedy}.`);
   return node('li', '', node('strong', '', clients), `: ${reason}.`, ...advice);

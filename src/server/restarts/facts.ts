@@ -1,11 +1,11 @@
 import { modeFacts } from '../../config/mode-facts.ts';
-import { afterLoss, dependsOnLoss } from '../../contract/promotion/lost-writes.ts';
-import { failoverWith } from '../../contract/promotion/options.ts';
+import { afterLoss, dependsOnLoss } from '../../promotion/lost-writes.ts';
+import { failoverWith } from '../../promotion/options.ts';
 import type { Promotion } from '../operations/promotion-queue.ts';
-import type { SkipEffect } from '../../contract/promotion/skip-plan.ts';
-import type { Loss, PromotionRequest, PromotionStatus } from '../../contract/promotion/types.ts';
-import { unseenMargin } from '../../contract/promotion/unseen-revisions.ts';
-import { KEYS_PER_WRITE, type MirrorOutcome, type Restart } from '../../contract/restarts.ts';
+import type { SkipEffect } from '../../promotion/skip-plan.ts';
+import type { Loss, PromotionRequest, PromotionStatus } from '../../promotion/types.ts';
+import { unseenMargin } from '../../promotion/unseen-revisions.ts';
+import { KEYS_PER_WRITE, type MirrorOutcome, type Restart } from '../../promotion/restarts.ts';
 import { hasLostSource } from '../status/figures.ts';
 import { situationOf } from '../status/situation.ts';
 import type { Status } from '../status/status.ts';

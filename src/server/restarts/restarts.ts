@@ -11,9 +11,9 @@ import {
 } from '../../client-apps/survey/tokens.ts';
 import type { TokenTrial } from '../../client-apps/survey/try-token.ts';
 import { formatCount, formatSeconds, formatTime } from '../../base/util/units.ts';
-import type { SkipEffect } from '../../contract/promotion/skip-plan.ts';
-import type { PromotionRequest } from '../../contract/promotion/types.ts';
-import type { MirrorOutcome, Restart, TokenStatus } from '../../contract/restarts.ts';
+import type { SkipEffect } from '../../promotion/skip-plan.ts';
+import type { PromotionRequest } from '../../promotion/types.ts';
+import type { MirrorOutcome, Restart, TokenStatus } from '../../promotion/restarts.ts';
 import { quote } from '../../etcd/wire/describe.ts';
 
 /* Decides which clients need a restart after a promotion (invariant 28), for `status` and `promote`. Pure. */

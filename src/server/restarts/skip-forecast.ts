@@ -4,11 +4,11 @@ import {
   type Outage,
   planSkip,
   secondsToSkip,
-} from '../../contract/promotion/skip-plan.ts';
-import type { PromotionRequest } from '../../contract/promotion/types.ts';
-import { unseenMargin, unseenRevisions } from '../../contract/promotion/unseen-revisions.ts';
-import { KEYS_PER_WRITE } from '../../contract/restarts.ts';
-import type { SkipStatus } from '../../contract/status/skip-status.ts';
+} from '../../promotion/skip-plan.ts';
+import type { PromotionRequest } from '../../promotion/types.ts';
+import { unseenMargin, unseenRevisions } from '../../promotion/unseen-revisions.ts';
+import { KEYS_PER_WRITE } from '../../promotion/restarts.ts';
+import type { SkipStatus } from '../../status/skip-status.ts';
 import type { Status } from '../status/status.ts';
 import type { Known } from './facts.ts';
 import { ASSUMED_RATE, fitsBumpLimit } from './restarts.ts';

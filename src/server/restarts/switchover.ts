@@ -1,5 +1,5 @@
-import { failoverWith } from '../../contract/promotion/options.ts';
-import type { Restart } from '../../contract/restarts.ts';
+import { failoverWith } from '../../promotion/options.ts';
+import type { Restart } from '../../promotion/restarts.ts';
 import { type Clients, findRestarts } from './restarts.ts';
 
 /**

@@ -2,8 +2,8 @@ import type { RecordedError } from '../../base/errors/error-log.ts';
 import type { ModeName } from '../../base/model/configuration.ts';
 import type { SourceKind } from '../../base/model/position.ts';
 import { COMMIT, VERSION } from '../../base/version.ts';
-import type { Phase } from '../../contract/status/phase.ts';
-import type { SourceStatus } from '../../contract/status/source-status.ts';
+import type { Phase } from '../../status/phase.ts';
+import type { SourceStatus } from '../../status/source-status.ts';
 import { NO_THROUGHPUT, type Throughput } from './history.ts';
 import type { Status } from './status.ts';
 

@@ -2,14 +2,14 @@ import type { Metrics } from '../../base/metrics.ts';
 import type { Outcome } from '../../base/model/changes.ts';
 import { COMMIT, VERSION } from '../../base/version.ts';
 import { modeFacts } from '../../config/mode-facts.ts';
-import type { HaStatus } from '../../contract/status/ha-status.ts';
-import { ROLES } from '../../contract/status/ha-status.ts';
+import type { HaStatus } from '../../status/ha-status.ts';
+import { ROLES } from '../../status/ha-status.ts';
 import {
   OLD_SOURCE_STATES,
   type OldSourceStatus,
-} from '../../contract/status/old-source-status.ts';
-import { PHASES } from '../../contract/status/phase.ts';
-import type { SwitchoverStatus } from '../../contract/status/switchover-status.ts';
+} from '../../status/old-source-status.ts';
+import { PHASES } from '../../status/phase.ts';
+import type { SwitchoverStatus } from '../../status/switchover-status.ts';
 import { hasLag, POSITIONS } from './figures.ts';
 import type { Status } from './status.ts';
 import { hasOutcome } from './text/failback-text.ts';

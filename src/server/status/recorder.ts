@@ -1,7 +1,7 @@
 import { replyJson } from '../../base/http/reply.ts';
 import type { Logger } from '../../base/logger.ts';
 import { formatSeconds } from '../../base/util/units.ts';
-import type { Verdict } from '../../contract/status/assessment.ts';
+import type { Verdict } from '../../status/assessment.ts';
 import type { Route } from '../http/routes.ts';
 import { isLagKnown } from './figures.ts';
 import { History, type Throughput, type Traffic } from './history.ts';

@@ -1,5 +1,5 @@
 import { shellQuote } from '../../base/util/shell-quote.ts';
-import type { SaveStatus } from '../../contract/status/save-status.ts';
+import type { SaveStatus } from '../../status/save-status.ts';
 import { AUTH_FILE } from '../../storage/saves/summary.ts';
 import { listNames } from '../restarts/restarts.ts';
 

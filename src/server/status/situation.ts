@@ -1,7 +1,7 @@
 import type { Side } from '../../base/model/side.ts';
 import { RETURNED } from '../../clusters/primary/record.ts';
-import type { OldSourceStatus } from '../../contract/status/old-source-status.ts';
-import { isRehearsalOpen } from '../../contract/status/rehearsal-status.ts';
+import type { OldSourceStatus } from '../../status/old-source-status.ts';
+import { isRehearsalOpen } from '../../status/rehearsal-status.ts';
 import type { Status } from './status.ts';
 import { hasOutcome } from './text/failback-text.ts';
 import { activeSwitchover } from './text/switchover-text.ts';

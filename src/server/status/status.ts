@@ -4,28 +4,28 @@ import type { SourceKind } from '../../base/model/position.ts';
 import type { Side } from '../../base/model/side.ts';
 import type { NameProblem } from '../../base/net/resolver.ts';
 import type { TaskStatus } from '../../base/tasks.ts';
-import type { PromotionOptions } from '../../contract/promotion/options.ts';
-import type { Loss, PromotionStatus } from '../../contract/promotion/types.ts';
-import type { Restart, TokenStatus } from '../../contract/restarts.ts';
-import type { Verdict } from '../../contract/status/assessment.ts';
-import type { AuditStatus, SelfCheckStatus } from '../../contract/status/audit-status.ts';
-import type { WriteHoldStatus } from '../../contract/status/cleanup-status.ts';
-import type { CopierStatus } from '../../contract/status/copier-status.ts';
-import type { FailoverStatus } from '../../contract/status/failover-status.ts';
-import type { HaStatus } from '../../contract/status/ha-status.ts';
-import type { MemberLists } from '../../contract/status/member-list.ts';
-import type { OldSourceStatus } from '../../contract/status/old-source-status.ts';
-import type { Phase, Progress } from '../../contract/status/phase.ts';
-import type { PrimaryStatus } from '../../contract/status/primary-status.ts';
-import type { RehearsalStatus, UndoStatus } from '../../contract/status/rehearsal-status.ts';
-import type { SaveStatus } from '../../contract/status/save-status.ts';
-import type { SkipStatus } from '../../contract/status/skip-status.ts';
+import type { PromotionOptions } from '../../promotion/options.ts';
+import type { Loss, PromotionStatus } from '../../promotion/types.ts';
+import type { Restart, TokenStatus } from '../../promotion/restarts.ts';
+import type { Verdict } from '../../status/assessment.ts';
+import type { AuditStatus, SelfCheckStatus } from '../../status/audit-status.ts';
+import type { WriteHoldStatus } from '../../status/cleanup-status.ts';
+import type { CopierStatus } from '../../promotion/copier-status.ts';
+import type { FailoverStatus } from '../../status/failover-status.ts';
+import type { HaStatus } from '../../status/ha-status.ts';
+import type { MemberLists } from '../../status/member-list.ts';
+import type { OldSourceStatus } from '../../status/old-source-status.ts';
+import type { Phase, Progress } from '../../status/phase.ts';
+import type { PrimaryStatus } from '../../status/primary-status.ts';
+import type { RehearsalStatus, UndoStatus } from '../../status/rehearsal-status.ts';
+import type { SaveStatus } from '../../status/save-status.ts';
+import type { SkipStatus } from '../../status/skip-status.ts';
 import type {
   ServingSource,
   SourceSections,
   SourceStatus,
-} from '../../contract/status/source-status.ts';
-import type { FailbackStatus, SwitchoverStatus } from '../../contract/status/switchover-status.ts';
+} from '../../status/source-status.ts';
+import type { FailbackStatus, SwitchoverStatus } from '../../status/switchover-status.ts';
 import type { HistoryStatus } from '../../history/record/status.ts';
 import type { Throughput } from './history.ts';
 import type { Overview } from './overview/types.ts';

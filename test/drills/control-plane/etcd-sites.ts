@@ -1,4 +1,4 @@
-import type { PromotionStatus } from '../../../src/contract/promotion/types.ts';
+import type { PromotionStatus } from '../../../src/promotion/types.ts';
 import type { EtcdBinaries } from '../../kit/binaries-types.ts';
 import { cleanEnvironment, EtcdCluster } from '../../kit/cluster.ts';
 import { clientFlags, type EtcdPki, memberTls, pairTls } from '../../kit/etcd-pki.ts';

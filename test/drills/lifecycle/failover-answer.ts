@@ -1,5 +1,5 @@
 import { ok } from 'node:assert/strict';
-import type { PromotionStatus } from '../../../src/contract/promotion/types.ts';
+import type { PromotionStatus } from '../../../src/promotion/types.ts';
 import type { Status } from '../../../src/server/status/status.ts';
 import type { Program } from '../../kit/program.ts';
 import type { Instance } from './instance.ts';

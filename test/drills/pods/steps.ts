@@ -1,6 +1,6 @@
 // The manual's procedures, run with helm and kubectl.
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { PromotionStatus } from '../../../src/contract/promotion/types.ts';
+import type { PromotionStatus } from '../../../src/promotion/types.ts';
 import { CommandError } from '../../kit/run-command.ts';
 import type { Results } from '../control-plane/checks.ts';
 import { converge, differences } from '../control-plane/compare.ts';

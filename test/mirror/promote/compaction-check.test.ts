@@ -1,6 +1,6 @@
 import { pino } from 'pino';
 import { expect, test, vi } from 'vitest';
-import { readCompactionFacts } from '../../../src/contract/promotion/compaction-facts.ts';
+import { readCompactionFacts } from '../../../src/promotion/compaction-facts.ts';
 import { MemberMetrics } from '../../../src/etcd/client/member-metrics.ts';
 import { useFakeClock } from '../../kit/clock.ts';
 

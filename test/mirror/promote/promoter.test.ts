@@ -11,7 +11,7 @@ import { untilAborted } from '../../../src/base/util/pause.ts';
 import { encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
 import { PromotionQueue } from '../../../src/server/operations/promotion-queue.ts';
-import { SOURCE_PROBE_MS, SOURCE_TIMEOUT_MS } from '../../../src/contract/promotion/source-wait.ts';
+import { SOURCE_PROBE_MS, SOURCE_TIMEOUT_MS } from '../../../src/promotion/source-wait.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import type { Pipeline } from '../../../src/mirror/pipeline/pipeline.ts';
 import { Promoter } from '../../../src/mirror/promote/promoter.ts';

@@ -10,7 +10,7 @@ import { promotionText } from '../../../src/cli/promote/report.ts';
 import type { Permit } from '../../../src/clusters/overwrite/gate.ts';
 import { keyFilterOf } from '../../../src/config/key-filter.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
-import type { PromotionRequest } from '../../../src/contract/promotion/types.ts';
+import type { PromotionRequest } from '../../../src/promotion/types.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { MirrorPromotion } from '../../../src/mirror/promote/promotion.ts';
 import type { PromotionPipeline } from '../../../src/mirror/promote/promotion-pipeline.ts';

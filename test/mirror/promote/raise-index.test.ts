@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { loadConfig } from '../../../src/config/load.ts';
-import { failoverWith } from '../../../src/contract/promotion/options.ts';
-import type { PromotionRequest } from '../../../src/contract/promotion/types.ts';
+import { failoverWith } from '../../../src/promotion/options.ts';
+import type { PromotionRequest } from '../../../src/promotion/types.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import type { ReadinessFacts } from '../../../src/mirror/promote/facts.ts';

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { promotionText, statusToReport } from '../../../src/cli/promote/report.ts';
-import { missedWritesIssue } from '../../../src/contract/promotion/issues.ts';
-import { failoverWith } from '../../../src/contract/promotion/options.ts';
-import { requireOwnOutcome } from '../../../src/contract/promotion/outcome.ts';
+import { missedWritesIssue } from '../../../src/promotion/issues.ts';
+import { failoverWith } from '../../../src/promotion/options.ts';
+import { requireOwnOutcome } from '../../../src/promotion/outcome.ts';
 import { FINISH_REQUEST } from '../../../src/server/operations/promotion-queue.ts';
-import type { PromotionStatus } from '../../../src/contract/promotion/types.ts';
+import type { PromotionStatus } from '../../../src/promotion/types.ts';
 import { printed } from '../../kit/printed.ts';
 
 const DONE: PromotionStatus = {

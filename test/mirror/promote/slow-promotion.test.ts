@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { failoverWith } from '../../../src/contract/promotion/options.ts';
+import { failoverWith } from '../../../src/promotion/options.ts';
 import type { ReadinessFacts } from '../../../src/mirror/promote/facts.ts';
 import { extendTarget, revisionWarnings } from '../../../src/mirror/promote/revisions.ts';
 

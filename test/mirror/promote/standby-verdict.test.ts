@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { stageNameOf } from '../../../src/checkpoint/stage.ts';
 import type { Checkpoint, PromotionRecord } from '../../../src/checkpoint/types.ts';
-import { failoverWith } from '../../../src/contract/promotion/options.ts';
+import { failoverWith } from '../../../src/promotion/options.ts';
 import { evaluateStandby } from '../../../src/mirror/promote/standby-only/verdict.ts';
 import { checkpointWith } from '../../checkpoint/build.ts';
 import { HEALTHY } from './healthy-facts.ts';

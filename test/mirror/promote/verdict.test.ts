@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
-import type { PromotionRequest } from '../../../src/contract/promotion/types.ts';
+import type { PromotionRequest } from '../../../src/promotion/types.ts';
 import type { ReadinessFacts, RevisionWork } from '../../../src/mirror/promote/facts.ts';
 import {
   chooseWork,

@@ -3,7 +3,7 @@ import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
 import type { StateReader } from '../../../src/base/model/changes.ts';
 import type { Position, SourceEntry } from '../../../src/base/model/position.ts';
 import { WriteTxn } from '../../../src/base/model/write-txn.ts';
-import type { SourceStats } from '../../../src/contract/status/source-stats.ts';
+import type { SourceStats } from '../../../src/status/source-stats.ts';
 import type {
   SourceConsumer,
   SourceEntries,

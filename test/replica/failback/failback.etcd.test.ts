@@ -5,7 +5,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
-import type { FailbackStatus, SavedData } from '../../../src/contract/status/switchover-status.ts';
+import type { FailbackStatus, SavedData } from '../../../src/status/switchover-status.ts';
 import { SnapshotFile } from '../../../src/storage/snapshot/snapshot-file.ts';
 import { binariesFor } from '../../kit/binaries.ts';
 import { nightlyTest } from '../../kit/nightly.ts';

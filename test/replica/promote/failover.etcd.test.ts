@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { Etcd3, type IOptions } from 'etcd3';
 import { expect, test } from 'vitest';
 import { required } from '../../../src/base/util/required.ts';
-import type { PromotionStatus } from '../../../src/contract/promotion/types.ts';
+import type { PromotionStatus } from '../../../src/promotion/types.ts';
 import { binariesFor } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { nightlyTest } from '../../kit/nightly.ts';

@@ -2,7 +2,7 @@
 
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
-import type { PromotionStatus } from '../../../src/contract/promotion/types.ts';
+import type { PromotionStatus } from '../../../src/promotion/types.ts';
 import { binariesFor } from '../../kit/binaries.ts';
 import { Program } from '../../kit/program.ts';
 import { reportOf } from '../../kit/promote-pair.ts';

@@ -1,5 +1,5 @@
 import type { MemberProbe } from '../../../src/clusters/serving.ts';
-import { failoverWith } from '../../../src/contract/promotion/options.ts';
+import { failoverWith } from '../../../src/promotion/options.ts';
 import { IndexGap } from '../../../src/replica/core/index-gap.ts';
 // @module-tag ci
 
@@ -8,7 +8,7 @@ import { pino } from 'pino';
 import { expect, test, vi } from 'vitest';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 import { FINISH_REQUEST, PromotionQueue } from '../../../src/server/operations/promotion-queue.ts';
-import type { PromotionRequest } from '../../../src/contract/promotion/types.ts';
+import type { PromotionRequest } from '../../../src/promotion/types.ts';
 import type { ClientStreams } from '../../../src/download/database-sizes.ts';
 import { Promoter } from '../../../src/replica/control/promoter.ts';
 import { alreadyPromoted } from '../../../src/replica/core/admission.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { undecided } from '../../../src/contract/status/failover-status.ts';
+import { undecided } from '../../../src/status/failover-status.ts';
 import { canFailOverRehearsal } from '../../../src/replica/standby-only/running-instance.ts';
 import { recorded } from '../../server/status/recorded-states.ts';
 

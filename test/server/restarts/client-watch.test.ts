@@ -8,7 +8,7 @@ import { probeClientTrust } from '../../../src/client-apps/certificates/client-t
 import { createLogger } from '../../../src/base/logger.ts';
 import type { Context } from '../../../src/config/context.ts';
 import { loadConfig } from '../../../src/config/load.ts';
-import { storeRevision } from '../../../src/contract/promotion/stored-revision.ts';
+import { storeRevision } from '../../../src/promotion/stored-revision.ts';
 import { ClientWatch, clientsFile, UNEXAMINED } from '../../../src/server/restarts/client-watch.ts';
 import { EMPTY_STATUS } from '../../../src/server/status/build-status.ts';
 import type { Status } from '../../../src/server/status/status.ts';

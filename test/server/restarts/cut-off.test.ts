@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { PromotionStatus } from '../../../src/contract/promotion/types.ts';
+import type { PromotionStatus } from '../../../src/promotion/types.ts';
 import { cutOffOf } from '../../../src/server/restarts/facts.ts';
 import { FOLLOWING } from '../status/example-status.ts';
 

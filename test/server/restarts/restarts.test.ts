@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 import { completionText } from '../../../src/cli/promote/report.ts';
-import { failoverWith } from '../../../src/contract/promotion/options.ts';
-import type { SkipEffect } from '../../../src/contract/promotion/skip-plan.ts';
-import type { PromotionRequest, PromotionStatus } from '../../../src/contract/promotion/types.ts';
-import type { MirrorOutcome, Restart } from '../../../src/contract/restarts.ts';
+import { failoverWith } from '../../../src/promotion/options.ts';
+import type { SkipEffect } from '../../../src/promotion/skip-plan.ts';
+import type { PromotionRequest, PromotionStatus } from '../../../src/promotion/types.ts';
+import type { MirrorOutcome, Restart } from '../../../src/promotion/restarts.ts';
 import { lockWarnings } from '../../../src/mirror/promote/lock-keys.ts';
 import { surveyDelayMs, UNEXAMINED } from '../../../src/server/restarts/client-watch.ts';
 import { predictMargin, predictRestarts } from '../../../src/server/restarts/facts.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { failoverWith } from '../../../src/contract/promotion/options.ts';
-import { describeSkip } from '../../../src/contract/status/skip-status.ts';
+import { failoverWith } from '../../../src/promotion/options.ts';
+import { describeSkip } from '../../../src/status/skip-status.ts';
 import {
   forecastMirrorSkip,
   forecastReplicaSkip,

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { endText } from '../../../src/cli/switchover/report.ts';
-import type { SwitchoverCheck } from '../../../src/contract/status/switchover-status.ts';
+import type { SwitchoverCheck } from '../../../src/status/switchover-status.ts';
 import { UNEXAMINED } from '../../../src/server/restarts/client-watch.ts';
 import { findSwitchoverRestarts } from '../../../src/server/restarts/switchover.ts';
 import { printed } from '../../kit/printed.ts';

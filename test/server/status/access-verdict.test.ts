@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { EXPOSURE, exposureText } from '../../../src/contract/status/access-status.ts';
+import { EXPOSURE, exposureText } from '../../../src/status/access-status.ts';
 import type { Status } from '../../../src/server/status/status.ts';
 import { VerdictTracker } from '../../../src/server/status/verdict/verdict.ts';
 import { FOLLOWING } from './example-status.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { FailbackStatus } from '../../../src/contract/status/switchover-status.ts';
+import type { FailbackStatus } from '../../../src/status/switchover-status.ts';
 import type { Status } from '../../../src/server/status/status.ts';
 import { hasFailedBack } from '../../../src/server/status/text/failback-text.ts';
 import { FOLLOWING } from './example-status.ts';

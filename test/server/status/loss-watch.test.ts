@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { afterLoss } from '../../../src/contract/promotion/lost-writes.ts';
-import { failoverWith } from '../../../src/contract/promotion/options.ts';
-import { promoteCommandLine } from '../../../src/contract/promotion/types.ts';
+import { afterLoss } from '../../../src/promotion/lost-writes.ts';
+import { failoverWith } from '../../../src/promotion/options.ts';
+import { promoteCommandLine } from '../../../src/promotion/types.ts';
 import { promotionBody } from '../../../src/server/http/promotion-routes.ts';
 import { findLoss } from '../../../src/server/status/probes/loss-watch.ts';
 import type { Status } from '../../../src/server/status/status.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { describeOldSource } from '../../../src/contract/status/old-source-status.ts';
+import { describeOldSource } from '../../../src/status/old-source-status.ts';
 
 test('saved changes are not presented as lost if the last common revision is unknown', () => {
   const saved = { file: 'changes.jsonl', revision: 9, changes: 2, expired: 0, gaps: [] };

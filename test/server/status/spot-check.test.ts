@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { blockedBy, CAN_FAIL_OVER } from '../../../src/contract/status/failover-status.ts';
+import { blockedBy, CAN_FAIL_OVER } from '../../../src/status/failover-status.ts';
 import { SpotCheck } from '../../../src/server/status/probes/spot-check.ts';
 import { useFakeClock } from '../../kit/clock.ts';
 

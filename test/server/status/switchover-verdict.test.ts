@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { Metrics } from '../../../src/base/metrics.ts';
-import type { SwitchoverAttempt } from '../../../src/contract/status/switchover-status.ts';
+import type { SwitchoverAttempt } from '../../../src/status/switchover-status.ts';
 import { exportMetrics } from '../../../src/server/status/export-metrics.ts';
 import { formatStatus } from '../../../src/server/status/text/status-text.ts';
 import { VerdictTracker } from '../../../src/server/status/verdict/verdict.ts';

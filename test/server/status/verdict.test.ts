@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { ERROR_CODES } from '../../../src/base/errors/error-codes.ts';
-import { MAY_KEEP_LOST_WRITES } from '../../../src/contract/promotion/issues.ts';
-import type { PromotionStatus } from '../../../src/contract/promotion/types.ts';
-import { PHASES } from '../../../src/contract/status/phase.ts';
+import { MAY_KEEP_LOST_WRITES } from '../../../src/promotion/issues.ts';
+import type { PromotionStatus } from '../../../src/promotion/types.ts';
+import { PHASES } from '../../../src/status/phase.ts';
 import { buildStatus } from '../../../src/server/status/build-status.ts';
 import type { Status } from '../../../src/server/status/status.ts';
 import { conditionsOf } from '../../../src/server/status/verdict/conditions.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { required } from '../../../src/base/util/required.ts';
-import type { PromotionIssue } from '../../../src/contract/promotion/issues.ts';
+import type { PromotionIssue } from '../../../src/promotion/issues.ts';
 import type { Status } from '../../../src/server/status/status.ts';
 import type { JsonReport } from '../../mirror/check/run-check.ts';
 import { ModelClient } from '../etcd/client.ts';

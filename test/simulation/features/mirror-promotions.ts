@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { required } from '../../../src/base/util/required.ts';
-import type { PromotionStatus } from '../../../src/contract/promotion/types.ts';
+import type { PromotionStatus } from '../../../src/promotion/types.ts';
 import { EntryType } from '../../../src/etcd/wire/types.ts';
 import { SegmentedLog } from '../../../src/storage/log/segmented-log.ts';
 import { type Action, inTurn, option, powerOn, rebuild } from '../world/actions.ts';

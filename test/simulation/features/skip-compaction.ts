@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { status } from '@grpc/grpc-js';
 import { required } from '../../../src/base/util/required.ts';
-import type { Loss, PromotionStatus } from '../../../src/contract/promotion/types.ts';
+import type { Loss, PromotionStatus } from '../../../src/promotion/types.ts';
 import type { ModelMember } from '../etcd/member.ts';
 import { ClientCall } from '../etcd/rpc/call.ts';
 import { EventType, WatchRequest, WatchResponse } from '../etcd/wire/kv.ts';

@@ -1,5 +1,5 @@
 import type { SyncerError } from '../../../src/base/errors/errors.ts';
-import { MIN_SKIPPED_REVISIONS } from '../../../src/contract/promotion/skip-plan.ts';
+import { MIN_SKIPPED_REVISIONS } from '../../../src/promotion/skip-plan.ts';
 import { type Entry, EntryType } from '../../../src/etcd/wire/types.ts';
 import { publishedBy } from '../../../src/replica/core/proposal.ts';
 import { isCopyTerm } from '../../../src/replica/core/terms.ts';

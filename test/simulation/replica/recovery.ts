@@ -3,7 +3,7 @@ import { SyncerError, toSyncerError } from '../../../src/base/errors/errors.ts';
 import type { Context } from '../../../src/config/context.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
 import { FINISH_REQUEST } from '../../../src/server/operations/promotion-queue.ts';
-import { MIN_SKIPPED_REVISIONS } from '../../../src/contract/promotion/skip-plan.ts';
+import { MIN_SKIPPED_REVISIONS } from '../../../src/promotion/skip-plan.ts';
 import { releaseSource } from '../../../src/replica/standby-only/release.ts';
 import { ReplicaStandbyPromotion } from '../../../src/replica/standby-only/standby-promotion.ts';
 import { createLogger } from '../edge/unused.ts';

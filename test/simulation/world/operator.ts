@@ -1,4 +1,4 @@
-import type { PromotionIssue } from '../../../src/contract/promotion/issues.ts';
+import type { PromotionIssue } from '../../../src/promotion/issues.ts';
 import { liveValues } from '../etcd/applied-state.ts';
 import type { ModelCluster } from '../etcd/cluster.ts';
 import type { ModelMember } from '../etcd/member.ts';

@@ -1,6 +1,6 @@
 import type { ByteString } from '../../../base/model/bytes.ts';
 import { isOpened } from '../../../checkpoint/stage.ts';
-import type { PromotionRequest } from '../../../contract/promotion/types.ts';
+import type { PromotionRequest } from '../../../promotion/types.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../../etcd/client/int64.ts';
 import { visibleLeaseIds } from '../../../etcd/client/leases.ts';

@@ -18,7 +18,7 @@ import { destinationCluster } from '../../../clusters/cluster.ts';
 import { requestPermit } from '../../../clusters/overwrite/gate.ts';
 import type { Context } from '../../../config/context.ts';
 import { requireEndpoints } from '../../../config/required.ts';
-import { issueOf } from '../../../contract/promotion/issues.ts';
+import { issueOf } from '../../../promotion/issues.ts';
 import type { Promotion } from '../../../server/operations/promotion-queue.ts';
 import {
   PromotionRun,
@@ -29,7 +29,7 @@ import {
   type PromotionRequest,
   type PromotionStatus,
   seenRevisionAt,
-} from '../../../contract/promotion/types.ts';
+} from '../../../promotion/types.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import type { StandbyOnlyOptions } from '../../../modes/promotion.ts';
 import { LastCheckpoint } from '../../guards/last-checkpoint.ts';

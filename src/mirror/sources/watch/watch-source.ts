@@ -2,17 +2,17 @@ import { toSyncerError } from '../../../base/errors/errors.ts';
 import type { Applied } from '../../../base/model/changes.ts';
 import type { Position } from '../../../base/model/position.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
-import { isExposure } from '../../../contract/status/access-status.ts';
+import { isExposure } from '../../../status/access-status.ts';
 import type {
   Backlog,
   SourceProgress,
   SourceStats,
-} from '../../../contract/status/source-stats.ts';
+} from '../../../status/source-stats.ts';
 import {
   type SourceSections,
   type SourceStatus,
   singlePeer,
-} from '../../../contract/status/source-status.ts';
+} from '../../../status/source-status.ts';
 import { PolledProgress } from '../../../server/status/progress/polled-progress.ts';
 import type {
   IncomingSnapshot,

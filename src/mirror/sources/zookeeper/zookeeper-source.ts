@@ -10,12 +10,12 @@ import type {
   Backlog,
   SourceProgress,
   SourceStats,
-} from '../../../contract/status/source-stats.ts';
+} from '../../../status/source-stats.ts';
 import {
   type SourceSections,
   type SourceStatus,
   singlePeer,
-} from '../../../contract/status/source-status.ts';
+} from '../../../status/source-status.ts';
 import type { PendingSnapshots } from '../../../storage/snapshot/pending-snapshots.ts';
 import { TooManyKeys } from '../../../storage/state/live-key-reader.ts';
 import type { State } from '../../../storage/state/state.ts';

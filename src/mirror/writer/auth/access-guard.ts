@@ -10,7 +10,7 @@ import {
   EXPOSURE,
   exposureText,
   settleCommand,
-} from '../../../contract/status/access-status.ts';
+} from '../../../status/access-status.ts';
 import { ANONYMOUS } from '../../../etcd/client/auth-token.ts';
 import { hasAuth } from '../../../etcd/client/has-auth.ts';
 import { readAuth } from '../../../etcd/client/read-auth.ts';

@@ -3,7 +3,7 @@ import { ROOT } from '../../../base/model/auth.ts';
 import { type ByteString, utf8ToByteString } from '../../../base/model/bytes.ts';
 import type { AuthMutation, AuthState, User } from '../../../base/model/changes.ts';
 import { required } from '../../../base/util/required.ts';
-import { EXPOSURE } from '../../../contract/status/access-status.ts';
+import { EXPOSURE } from '../../../status/access-status.ts';
 import type { ClusterWriter } from '../../../etcd/client/cluster-writer.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { etcdserverpb as pb } from '../../../etcd/wire/generated/rpc.js';

@@ -1,7 +1,7 @@
 import { toSyncerError } from '../../../base/errors/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { AuthMutation, AuthState } from '../../../base/model/changes.ts';
-import { isExposure } from '../../../contract/status/access-status.ts';
+import { isExposure } from '../../../status/access-status.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { readAuth } from '../../../etcd/client/read-auth.ts';
 import { authDifference } from './auth-difference.ts';

@@ -1,6 +1,6 @@
 import type { Side } from '../../../base/model/side.ts';
-import type { ListedMember, MemberList } from '../../../contract/status/member-list.ts';
-import { OLD_SOURCE_STATES } from '../../../contract/status/old-source-status.ts';
+import type { ListedMember, MemberList } from '../../../status/member-list.ts';
+import { OLD_SOURCE_STATES } from '../../../status/old-source-status.ts';
 import { configurationIn, hasLearner, hasLostSource } from '../figures.ts';
 import { hasReturned, type Situation } from '../situation.ts';
 import { configuredName, type Status } from '../status.ts';

@@ -1,12 +1,12 @@
 import { formatTime } from '../../../base/util/units.ts';
-import { explainCompaction } from '../../../contract/promotion/lost-writes.ts';
+import { explainCompaction } from '../../../promotion/lost-writes.ts';
 import {
   describeOptions,
   hasOnlyStandbyFence,
   ONLY_STANDBY_FENCE,
-} from '../../../contract/promotion/options.ts';
-import { capitalize } from '../../../contract/status/assessment.ts';
-import { describeSkip } from '../../../contract/status/skip-status.ts';
+} from '../../../promotion/options.ts';
+import { capitalize } from '../../../status/assessment.ts';
+import { describeSkip } from '../../../status/skip-status.ts';
 import { configurationIn, hasLostSource } from '../figures.ts';
 import type { Situation } from '../situation.ts';
 import type { ConditionName, Status } from '../status.ts';

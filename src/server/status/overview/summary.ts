@@ -1,6 +1,6 @@
 import { describeNextStep } from '../../../base/model/next-step.ts';
-import type { RestartKind } from '../../../contract/restarts.ts';
-import { capitalize, type Verdict } from '../../../contract/status/assessment.ts';
+import type { RestartKind } from '../../../promotion/restarts.ts';
+import { capitalize, type Verdict } from '../../../status/assessment.ts';
 import { configurationIn } from '../figures.ts';
 import { situationOf } from '../situation.ts';
 import type { AssessedStatus, Status } from '../status.ts';

@@ -1,6 +1,6 @@
 import type { Side } from '../../../base/model/side.ts';
-import type { Restart } from '../../../contract/restarts.ts';
-import type { Verdict } from '../../../contract/status/assessment.ts';
+import type { Restart } from '../../../promotion/restarts.ts';
+import type { Verdict } from '../../../status/assessment.ts';
 
 /*
  * `overview` in /status: what an operator asks first. Times are ISO 8601, also within the texts.

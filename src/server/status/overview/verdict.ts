@@ -1,5 +1,5 @@
 import { isErrorCode } from '../../../base/errors/error-codes.ts';
-import { capitalize, type Verdict } from '../../../contract/status/assessment.ts';
+import { capitalize, type Verdict } from '../../../status/assessment.ts';
 import { hasLostSource } from '../figures.ts';
 import type { AssessedStatus, Condition, ConditionName, Status } from '../status.ts';
 import { lagHeadline } from '../verdict/verdict.ts';

@@ -2,7 +2,7 @@ import type { ErrorLog } from '../../../base/errors/error-log.ts';
 import { errorText } from '../../../base/errors/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { type PathProbe, probePaths } from '../../../base/net/black-hole.ts';
-import type { Phase } from '../../../contract/status/phase.ts';
+import type { Phase } from '../../../status/phase.ts';
 import type { Status } from '../status.ts';
 
 const CHECK_MS = 5_000;

@@ -14,7 +14,7 @@ import type { Context } from '../../../config/context.ts';
 import { keyFilterOf } from '../../../config/key-filter.ts';
 import { modeFacts } from '../../../config/mode-facts.ts';
 import type { Config } from '../../../config/options.ts';
-import { type CopierStatus, describeCopier } from '../../../contract/status/copier-status.ts';
+import { type CopierStatus, describeCopier } from '../../../promotion/copier-status.ts';
 import { type Evidence, evidenceFile } from '../../../storage/data-dir/evidence-file.ts';
 
 const COPIERS = z.array(

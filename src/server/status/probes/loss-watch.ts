@@ -4,7 +4,7 @@ import { startRepeating, withTimeout } from '../../../base/util/pause.ts';
 import { sourceCluster } from '../../../clusters/cluster.ts';
 import type { Context } from '../../../config/context.ts';
 import type { Config } from '../../../config/options.ts';
-import type { Loss } from '../../../contract/promotion/types.ts';
+import type { Loss } from '../../../promotion/types.ts';
 import { hasLearner } from '../figures.ts';
 import { situationOf } from '../situation.ts';
 import type { Status } from '../status.ts';

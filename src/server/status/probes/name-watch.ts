@@ -3,7 +3,7 @@ import { WarningThrottle } from '../../../base/errors/warning-throttle.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { KnownAddresses, Resolver } from '../../../base/net/resolver.ts';
 import { SerialQueue } from '../../../base/util/serial-queue.ts';
-import { describeNameProblem } from '../../../contract/status/dns-status.ts';
+import { describeNameProblem } from '../../../status/dns-status.ts';
 import type { AtomicFile } from '../../../storage/data-dir/atomic-file.ts';
 
 const REFRESH_MS = 30_000;

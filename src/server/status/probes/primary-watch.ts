@@ -24,7 +24,7 @@ import {
 import type { Context } from '../../../config/context.ts';
 import { modeFacts } from '../../../config/mode-facts.ts';
 import type { Config } from '../../../config/options.ts';
-import type { PrimaryStatus } from '../../../contract/status/primary-status.ts';
+import type { PrimaryStatus } from '../../../status/primary-status.ts';
 import type { Mode } from '../../mode.ts';
 import type { PairSituation } from '../situation.ts';
 import { CopierWatch } from './copier-watch.ts';

@@ -1,7 +1,7 @@
 import { errorText } from '../../../base/errors/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { startRepeating } from '../../../base/util/pause.ts';
-import type { SaveStatus } from '../../../contract/status/save-status.ts';
+import type { SaveStatus } from '../../../status/save-status.ts';
 import type { Expiry } from '../../../storage/data-dir/running-time.ts';
 import { CATCH_UP_RETENTION_MS, type Save, type Saves } from '../../../storage/saves/saves.ts';
 

@@ -1,6 +1,6 @@
 import { errorText } from '../../../base/errors/errors.ts';
 import { Condition } from '../../../base/util/condition.ts';
-import type { FailoverStatus } from '../../../contract/status/failover-status.ts';
+import type { FailoverStatus } from '../../../status/failover-status.ts';
 
 /** Anyone may request /status, so this also limits the load on the standby. */
 const FRESH_MS = 1_000;

@@ -1,4 +1,4 @@
-import type { SourceProgress } from '../../../contract/status/source-stats.ts';
+import type { SourceProgress } from '../../../status/source-stats.ts';
 
 /**
  * Compares the commit index that a source reports with the last index received, to tell whether

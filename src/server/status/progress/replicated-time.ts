@@ -1,4 +1,4 @@
-import { isRehearsalOpen } from '../../../contract/status/rehearsal-status.ts';
+import { isRehearsalOpen } from '../../../status/rehearsal-status.ts';
 import type { Status } from '../status.ts';
 
 /** With more, every second one is dropped. The result is then older than it could be, never newer. */

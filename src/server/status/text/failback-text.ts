@@ -1,4 +1,4 @@
-import type { FailbackStatus } from '../../../contract/status/switchover-status.ts';
+import type { FailbackStatus } from '../../../status/switchover-status.ts';
 import type { Status } from '../status.ts';
 
 const STEPS: Readonly<Record<FailbackStatus['step'], string>> = {

@@ -1,7 +1,7 @@
 import { describeTask, type TaskStatus } from '../../../base/tasks.ts';
 import { formatTime } from '../../../base/util/units.ts';
-import { describeRestart, type Restart } from '../../../contract/restarts.ts';
-import type { Verdict } from '../../../contract/status/assessment.ts';
+import { describeRestart, type Restart } from '../../../promotion/restarts.ts';
+import type { Verdict } from '../../../status/assessment.ts';
 import { isDown } from '../overview/summary.ts';
 import type {
   Answer,

@@ -12,14 +12,14 @@ import {
   describeStepProgress,
   type PromotionStatus,
   shownStep,
-} from '../../../contract/promotion/types.ts';
-import { CONFIRM_CLEANUP, describeAttempts } from '../../../contract/status/cleanup-status.ts';
-import { describeNameProblem } from '../../../contract/status/dns-status.ts';
-import type { HaStatus } from '../../../contract/status/ha-status.ts';
-import { describeOldSource } from '../../../contract/status/old-source-status.ts';
-import { describePrimary } from '../../../contract/status/primary-status.ts';
-import { describeRehearsal } from '../../../contract/status/rehearsal-status.ts';
-import type { WatchStatus, ZooKeeperStatus } from '../../../contract/status/source-status.ts';
+} from '../../../promotion/types.ts';
+import { CONFIRM_CLEANUP, describeAttempts } from '../../../status/cleanup-status.ts';
+import { describeNameProblem } from '../../../status/dns-status.ts';
+import type { HaStatus } from '../../../status/ha-status.ts';
+import { describeOldSource } from '../../../status/old-source-status.ts';
+import { describePrimary } from '../../../status/primary-status.ts';
+import { describeRehearsal } from '../../../status/rehearsal-status.ts';
+import type { WatchStatus, ZooKeeperStatus } from '../../../status/source-status.ts';
 import { describeHistory } from '../../../history/record/status.ts';
 import { hasLag, hasLearner, isBacklogKnown, isLagKnown, isSilent, POSITIONS } from '../figures.ts';
 import { describeConditions, describeVerdict } from '../overview/verdict.ts';

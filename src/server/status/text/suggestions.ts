@@ -1,7 +1,7 @@
 import { completeEtcdctl } from '../../../clusters/etcdctl-commands.ts';
 import type { Config } from '../../../config/options.ts';
 import { completeArguments, completeCommands } from '../../../config/suggestions.ts';
-import type { MemberList } from '../../../contract/status/member-list.ts';
+import type { MemberList } from '../../../status/member-list.ts';
 import { isReversedIn, type Status } from '../status.ts';
 
 /** The fields that hold names from the clusters, which must stay as they are. */

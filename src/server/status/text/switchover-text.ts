@@ -2,7 +2,7 @@ import { formatTime } from '../../../base/util/units.ts';
 import type {
   SwitchoverAttempt,
   SwitchoverStatus,
-} from '../../../contract/status/switchover-status.ts';
+} from '../../../status/switchover-status.ts';
 
 /** The steps of a switchover that has no outcome yet. */
 export const SWITCHOVER_STEPS = {

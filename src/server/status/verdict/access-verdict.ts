@@ -1,6 +1,6 @@
-import { findExposure } from '../../../contract/status/access-status.ts';
-import { type Assessment, capitalize } from '../../../contract/status/assessment.ts';
-import type { Phase } from '../../../contract/status/phase.ts';
+import { findExposure } from '../../../status/access-status.ts';
+import { type Assessment, capitalize } from '../../../status/assessment.ts';
+import type { Phase } from '../../../status/phase.ts';
 import type { Status } from '../status.ts';
 
 const WRITING_PHASES: readonly Phase[] = ['bootstrapping', 'catching-up', 'replicating', 'stalled'];

@@ -7,27 +7,27 @@ import {
   formatEntries,
   formatSeconds,
 } from '../../../base/util/units.ts';
-import type { IssueKind } from '../../../contract/promotion/issues.ts';
-import { isAboutClosedRecord, MAY_KEEP_LOST_WRITES } from '../../../contract/promotion/issues.ts';
-import { describeChangedKeys, describeDoubt } from '../../../contract/status/audit-status.ts';
+import type { IssueKind } from '../../../promotion/issues.ts';
+import { isAboutClosedRecord, MAY_KEEP_LOST_WRITES } from '../../../promotion/issues.ts';
+import { describeChangedKeys, describeDoubt } from '../../../status/audit-status.ts';
 import {
   describeHold,
   describeLeftovers,
   isOpenStep,
   RELEASE_HOLD,
   REMOVE_LEFTOVERS,
-} from '../../../contract/status/cleanup-status.ts';
-import { describeMembers, REPLACE_MEMBER } from '../../../contract/status/compared-member.ts';
-import { describeDemotion } from '../../../contract/status/copier-status.ts';
-import { describeNameProblem } from '../../../contract/status/dns-status.ts';
-import { standbyMemberName } from '../../../contract/status/member-list.ts';
+} from '../../../status/cleanup-status.ts';
+import { describeMembers, REPLACE_MEMBER } from '../../../status/compared-member.ts';
+import { describeDemotion } from '../../../promotion/copier-status.ts';
+import { describeNameProblem } from '../../../status/dns-status.ts';
+import { standbyMemberName } from '../../../status/member-list.ts';
 import {
   describeOldSource,
   findOldSourceProblem,
   LIFT_WRITE_FENCE,
   RECENT_WRITE_MS,
-} from '../../../contract/status/old-source-status.ts';
-import { confirmationStep } from '../../../contract/status/primary-status.ts';
+} from '../../../status/old-source-status.ts';
+import { confirmationStep } from '../../../status/primary-status.ts';
 import { remedyFor } from '../../../etcd/alarms.ts';
 import { checkNewest } from '../../../etcd/client/supported-releases.ts';
 import {

@@ -1,11 +1,11 @@
-import { findOptionBlockers } from '../../../contract/promotion/option-blockers.ts';
-import { failoverWith } from '../../../contract/promotion/options.ts';
-import { unseenMargin } from '../../../contract/promotion/unseen-revisions.ts';
+import { findOptionBlockers } from '../../../promotion/option-blockers.ts';
+import { failoverWith } from '../../../promotion/options.ts';
+import { unseenMargin } from '../../../promotion/unseen-revisions.ts';
 import {
   blockedBy,
   type FailoverStatus,
   undecided,
-} from '../../../contract/status/failover-status.ts';
+} from '../../../status/failover-status.ts';
 import { situationOf } from '../situation.ts';
 import type { Status } from '../status.ts';
 

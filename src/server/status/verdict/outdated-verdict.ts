@@ -1,6 +1,6 @@
 import { describeNextStep, type NextStep } from '../../../base/model/next-step.ts';
 import { LATE_SWITCHOVER } from '../../../clusters/primary/record.ts';
-import { type Assessment, capitalize } from '../../../contract/status/assessment.ts';
+import { type Assessment, capitalize } from '../../../status/assessment.ts';
 
 /** With an empty data directory, an instance learns the state from the clusters. --force covers a rehearsal that has since ended. */
 const RESET = {

@@ -4,22 +4,22 @@ import type { NextStep } from '../../../base/model/next-step.ts';
 import { formatSeconds } from '../../../base/util/units.ts';
 import { RETURNED } from '../../../clusters/primary/record.ts';
 import { modeFacts } from '../../../config/mode-facts.ts';
-import { describeStep, describeStepProgress } from '../../../contract/promotion/types.ts';
-import { type Assessment, capitalize } from '../../../contract/status/assessment.ts';
-import { type ListedMember, standbyMemberName } from '../../../contract/status/member-list.ts';
+import { describeStep, describeStepProgress } from '../../../promotion/types.ts';
+import { type Assessment, capitalize } from '../../../status/assessment.ts';
+import { type ListedMember, standbyMemberName } from '../../../status/member-list.ts';
 import {
   describeOldSource,
   findOldSourceProblem,
   notesOnOldSource,
   type OldSourceStatus,
-} from '../../../contract/status/old-source-status.ts';
-import { confirmationStep } from '../../../contract/status/primary-status.ts';
+} from '../../../status/old-source-status.ts';
+import { confirmationStep } from '../../../status/primary-status.ts';
 import {
   describeUndoStep,
   isRehearsalOpen,
   rehearsalProtection,
-} from '../../../contract/status/rehearsal-status.ts';
-import type { FailbackStatus } from '../../../contract/status/switchover-status.ts';
+} from '../../../status/rehearsal-status.ts';
+import type { FailbackStatus } from '../../../status/switchover-status.ts';
 import { configurationIn } from '../figures.ts';
 import { hasReturned, isUndoing, situationOf } from '../situation.ts';
 import type { Status } from '../status.ts';

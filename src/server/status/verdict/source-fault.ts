@@ -1,7 +1,7 @@
 import { actionOf, isErrorCode, isHistoryLost } from '../../../base/errors/error-codes.ts';
 import { formatSeconds } from '../../../base/util/units.ts';
-import { describeLead } from '../../../contract/promotion/source-revision.ts';
-import type { Assessment } from '../../../contract/status/assessment.ts';
+import { describeLead } from '../../../promotion/source-revision.ts';
+import type { Assessment } from '../../../status/assessment.ts';
 import { configurationIn, isSilent, replicatedRevision } from '../figures.ts';
 import type { Status } from '../status.ts';
 

@@ -1,5 +1,5 @@
 import { formatSeconds } from '../../../base/util/units.ts';
-import type { Assessment } from '../../../contract/status/assessment.ts';
+import type { Assessment } from '../../../status/assessment.ts';
 import type { Status } from '../status.ts';
 import { type ActiveSwitchover, SWITCHOVER_STEPS } from '../text/switchover-text.ts';
 

@@ -14,13 +14,13 @@ import {
   formatEntries,
   formatSeconds,
 } from '../../../base/util/units.ts';
-import { type Assessment, capitalize, type Verdict } from '../../../contract/status/assessment.ts';
-import { describeNameProblem } from '../../../contract/status/dns-status.ts';
-import type { TakeoverBlocker } from '../../../contract/status/ha-status.ts';
-import { standbyMemberName } from '../../../contract/status/member-list.ts';
-import type { Phase } from '../../../contract/status/phase.ts';
-import { describeBytes, describeCount } from '../../../contract/status/phase.ts';
-import { isRehearsalOpen } from '../../../contract/status/rehearsal-status.ts';
+import { type Assessment, capitalize, type Verdict } from '../../../status/assessment.ts';
+import { describeNameProblem } from '../../../status/dns-status.ts';
+import type { TakeoverBlocker } from '../../../status/ha-status.ts';
+import { standbyMemberName } from '../../../status/member-list.ts';
+import type { Phase } from '../../../status/phase.ts';
+import { describeBytes, describeCount } from '../../../status/phase.ts';
+import { isRehearsalOpen } from '../../../status/rehearsal-status.ts';
 import { configurationIn } from '../figures.ts';
 import { describeStall } from '../progress/stall.ts';
 import type { SnapshotProgress, Status } from '../status.ts';

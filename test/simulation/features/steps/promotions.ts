@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import type { PromotionStatus } from '../../../../src/contract/promotion/types.ts';
+import type { PromotionStatus } from '../../../../src/promotion/types.ts';
 import { type Action, inTurn } from '../../world/actions.ts';
 import type { Outcome, Process } from '../../world/process.ts';
 import { APP_PREFIX, DATA_DIR } from '../../world/setup.ts';

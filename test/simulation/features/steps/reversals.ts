@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { required } from '../../../../src/base/util/required.ts';
-import type { SavedData } from '../../../../src/contract/status/switchover-status.ts';
+import type { SavedData } from '../../../../src/status/switchover-status.ts';
 import type { Status } from '../../../../src/server/status/status.ts';
 import { type Action, inTurn } from '../../world/actions.ts';
 import type { Service } from '../../world/service.ts';

@@ -6,7 +6,7 @@ import { backoffMs } from '../../../../base/util/backoff.ts';
 import { ownsAllKeys } from '../../../../checkpoint/scope.ts';
 import type { RunContext } from '../../../../config/context.ts';
 import { keyFilterOf } from '../../../../config/key-filter.ts';
-import type { PassiveStatus } from '../../../../contract/status/ha-status.ts';
+import type { PassiveStatus } from '../../../../status/ha-status.ts';
 import type { Entry } from '../../../../etcd/wire/types.ts';
 import {
   corruptFeed,
