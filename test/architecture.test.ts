@@ -30,6 +30,7 @@ const FOLDERS = [
   'preflight',
   'learner',
   'old-source',
+  'undo-saved',
   'check',
   'modes',
   'mirror',
@@ -213,7 +214,7 @@ test('no source imports another', () => {
 
 test("only the raft source and replica mode use the learner's folders", () => {
   const isNeutral = (file: string): boolean =>
-    /^(config|clusters|client-apps|promotion|status|server|preflight|download|old-source|check|modes|mirror\/(?!sources\/raft))/.test(
+    /^(config|clusters|client-apps|promotion|status|server|preflight|download|old-source|undo-saved|check|modes|mirror\/(?!sources\/raft))/.test(
       file,
     );
   expect(imports((from, to) => isNeutral(from) && LEARNER_ONLY.includes(folderOf(to)))).toEqual([]);

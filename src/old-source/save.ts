@@ -26,8 +26,8 @@ import { copyDeletionLog } from './deletions/since-promotion.ts';
 import { compareWithPromoted } from './differences.ts';
 import { lastUnsaved } from './gaps.ts';
 import { Journal } from './journal.ts';
-import { type Primary, scopeOf } from './put-back/primary.ts';
-import { findWrittenByBoth } from './put-back/written-by-both.ts';
+import { type Primary, scopeOf } from './conflicts/primary.ts';
+import { findWrittenByBoth } from './conflicts/written-by-both.ts';
 import { addRewrites, loadRewrites, readProvenRewrites } from './watchers/rewrites.ts';
 
 const STALLED_MS = 30_000;

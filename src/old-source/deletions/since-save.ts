@@ -12,7 +12,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { Saves } from '../../storage/saves/saves.ts';
 import { readSummaryFile, SUMMARY, SUMMARY_FILE } from '../../storage/saves/summary.ts';
-import { firstUncompacted } from '../put-back/primary.ts';
+import { firstUncompacted } from '../conflicts/primary.ts';
 import { MAX_REVISIONS } from '../read-history.ts';
 import { beginDeletionLog, DELETIONS_FILE, readDeletionLog } from './deletion-log.ts';
 import { recordDeletions } from './recorder.ts';

@@ -1,7 +1,7 @@
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { StateReader } from '../../../base/model/changes.ts';
 import { yieldTurn } from '../../../base/util/yield-turn.ts';
-import { type ForkBounds, ForkSearch, isSameWrite } from '../../../old-source/put-back/fork.ts';
+import { type ForkBounds, ForkSearch, isSameWrite } from '../../../old-source/conflicts/fork.ts';
 
 const PAGE_KEYS = 2_000;
 

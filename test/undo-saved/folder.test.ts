@@ -1,9 +1,9 @@
 import { truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { ByteString } from '../../../src/base/model/bytes.ts';
-import { lineOf } from '../../../src/old-source/change.ts';
-import { openSave, readChanges } from '../../../src/old-source/put-back/folder.ts';
+import type { ByteString } from '../../src/base/model/bytes.ts';
+import { lineOf } from '../../src/old-source/change.ts';
+import { openSave, readChanges } from '../../src/old-source/conflicts/folder.ts';
 import { line, writeSave } from './folders.ts';
 
 async function read(folder: string) {

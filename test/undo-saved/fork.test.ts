@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import type { ByteString } from '../../../src/base/model/bytes.ts';
-import type { KeyRecord } from '../../../src/base/model/changes.ts';
-import { findFork } from '../../../src/mirror/writer/seeding/find-fork.ts';
+import type { ByteString } from '../../src/base/model/bytes.ts';
+import type { KeyRecord } from '../../src/base/model/changes.ts';
+import { findFork } from '../../src/mirror/writer/seeding/find-fork.ts';
 
 /** Returns the state after one write for each revision from 2 on: `KEY=VALUE`, or `KEY` to delete it. */
 function stateAfter(history: string) {

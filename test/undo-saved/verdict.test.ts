@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
-import { objectionTo } from '../../../src/old-source/put-back/plan.ts';
-import type { SavedKey } from '../../../src/old-source/put-back/saved-keys.ts';
+import { objectionTo } from '../../src/undo-saved/plan.ts';
+import type { SavedKey } from '../../src/old-source/conflicts/saved-keys.ts';
 import {
   contentOf,
   type PrimaryEvidence,
   verdictOf,
-} from '../../../src/old-source/put-back/verdict.ts';
-import { isWrittenByBoth } from '../../../src/old-source/put-back/written-by-both.ts';
-import { findFork } from '../../../src/replica/failback/fork.ts';
+} from '../../src/old-source/conflicts/verdict.ts';
+import { isWrittenByBoth } from '../../src/old-source/conflicts/written-by-both.ts';
+import { findFork } from '../../src/replica/failback/fork.ts';
 
 const content = (value: string, lease = 0n) => contentOf({ value: Buffer.from(value), lease });
 const at = (modRevision: number, value: string, lease = 0n) => ({

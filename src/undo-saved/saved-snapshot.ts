@@ -1,9 +1,9 @@
-import type { ByteString } from '../../base/model/bytes.ts';
-import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
-import { ForkSearch, isSameWrite } from './fork.ts';
-import { allVersions, type Primary } from './primary.ts';
-import type { SavedKey } from './saved-keys.ts';
-import { contentOf, isSame, type Version } from './verdict.ts';
+import type { ByteString } from '../base/model/bytes.ts';
+import type { SnapshotFile } from '../storage/snapshot/snapshot-file.ts';
+import { ForkSearch, isSameWrite } from '../old-source/conflicts/fork.ts';
+import { allVersions, type Primary } from '../old-source/conflicts/primary.ts';
+import type { SavedKey } from '../old-source/conflicts/saved-keys.ts';
+import { contentOf, isSame, type Version } from '../old-source/conflicts/verdict.ts';
 
 /* A replica has its primary's revisions, so its snapshot shows which writes the two have in common. */
 

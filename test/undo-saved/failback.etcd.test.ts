@@ -4,13 +4,13 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { fail, succeed } from '../../history/commands.ts';
-import { binariesFor } from '../../kit/binaries.ts';
-import { Authority, CertificateFolder } from '../../kit/certs.ts';
-import type { EtcdCluster } from '../../kit/cluster.ts';
-import { nightlyTest } from '../../kit/nightly.ts';
-import { ReplicaPair } from '../../kit/replica-pair.ts';
-import type { Syncer } from '../../kit/syncer.ts';
+import { fail, succeed } from '../history/commands.ts';
+import { binariesFor } from '../kit/binaries.ts';
+import { Authority, CertificateFolder } from '../kit/certs.ts';
+import type { EtcdCluster } from '../kit/cluster.ts';
+import { nightlyTest } from '../kit/nightly.ts';
+import { ReplicaPair } from '../kit/replica-pair.ts';
+import type { Syncer } from '../kit/syncer.ts';
 import { type Ctl, ctlOf, dataOf, headerOf, undo, write } from './clusters.ts';
 
 /* A is the first primary, and B is promoted. */

@@ -1,6 +1,6 @@
 import { expect } from 'vitest';
-import { run } from '../../history/commands.ts';
-import type { EtcdCluster } from '../../kit/cluster.ts';
+import { run } from '../history/commands.ts';
+import type { EtcdCluster } from '../kit/cluster.ts';
 
 export type Ctl = (args: readonly string[], input?: string) => Promise<string>;
 

@@ -1,7 +1,7 @@
-import { checkRow } from '../../storage/snapshot/rows.ts';
-import { BucketName, mainRevision } from '../../storage/snapshot/schema.ts';
-import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
-import { type Primary, tryDownload } from './primary.ts';
+import { checkRow } from '../storage/snapshot/rows.ts';
+import { BucketName, mainRevision } from '../storage/snapshot/schema.ts';
+import { SnapshotFile } from '../storage/snapshot/snapshot-file.ts';
+import { type Primary, tryDownload } from '../old-source/conflicts/primary.ts';
 
 /**
  * `etcdutl snapshot restore --bump-revision` adds a row without a key, which no compaction removes.

@@ -1,18 +1,18 @@
 import { join } from 'node:path';
-import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
-import { isCompacted } from '../../etcd/client/is-compacted.ts';
-import { SNAPSHOT_FILE } from '../../storage/saves/summary.ts';
-import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
-import { DELETIONS_FILE, readDeletionLog } from '../deletions/deletion-log.ts';
-import { readProvenRewrites } from '../watchers/rewrites.ts';
+import { type ByteString, fromByteString } from '../base/model/bytes.ts';
+import { isCompacted } from '../etcd/client/is-compacted.ts';
+import { SNAPSHOT_FILE } from '../storage/saves/summary.ts';
+import { SnapshotFile } from '../storage/snapshot/snapshot-file.ts';
+import { DELETIONS_FILE, readDeletionLog } from '../old-source/deletions/deletion-log.ts';
+import { readProvenRewrites } from '../old-source/watchers/rewrites.ts';
 import { findBump } from './bump.ts';
-import { findSnapshot, isWholeSnapshot, type Save } from './folder.ts';
-import type { ForkBounds } from './fork.ts';
-import { addLaterWrites } from './later-writes.ts';
-import type { Primary } from './primary.ts';
-import { addKeysAtFork, readListedKeys, type SavedKey, type SavedKeys } from './saved-keys.ts';
+import { findSnapshot, isWholeSnapshot, type Save } from '../old-source/conflicts/folder.ts';
+import type { ForkBounds } from '../old-source/conflicts/fork.ts';
+import { addLaterWrites } from '../old-source/conflicts/later-writes.ts';
+import type { Primary } from '../old-source/conflicts/primary.ts';
+import { addKeysAtFork, readListedKeys, type SavedKey, type SavedKeys } from '../old-source/conflicts/saved-keys.ts';
 import { compareSnapshot } from './saved-snapshot.ts';
-import type { PrimaryEvidence } from './verdict.ts';
+import type { PrimaryEvidence } from '../old-source/conflicts/verdict.ts';
 
 /* Reads each kind of save together with its evidence. */
 
