@@ -1,10 +1,11 @@
-import type { Side } from '../base/model/side.ts';
-import { SIDES } from '../base/model/side.ts';
-import { describeClosed } from '../clusters/primary/closed.ts';
+import { type Side, SIDES } from '../base/model/side.ts';
+import { formatCount } from '../base/util/units.ts';
+import { describeClosed, describeRelease } from '../clusters/primary/closed.ts';
 import {
   type ClusterView,
   decidePrimary,
   type Following,
+  type NamedPrimary,
   otherSide,
   type PairView,
   standbyState,
@@ -14,7 +15,6 @@ import { confirmationCommand } from '../clusters/primary/record.ts';
 import { expectedId, identify, type Readings } from './identify.ts';
 import { type BySide, bySide, hasDecision, type LastServed, type Memory } from './memory.ts';
 import { isPaired, selectPairs, withoutCopiers } from './pairs.ts';
-import { findRevisionHold } from './revision-hold.ts';
 
 /* Decides where clients go. Pure. */
 
@@ -186,4 +186,32 @@ function describeStranger(memory: Memory, readings: Readings, side: Side): strin
   const ifReturned = describeReturn(readings, side);
   if (ifReturned !== '') return text + ifReturned;
   return `${text}: if it is the restored primary, run \`${confirmationCommand({ primary: found, standby: other ?? 0n })}\` on the service's host, and otherwise correct the endpoints or --data-dir`;
+}
+
+/*
+ * A failover can only estimate how far the old primary has got, but the gateway has seen it. A
+ * watcher that resumes above the new primary's revision gets neither events nor an error, so the
+ * gateway holds its clients instead. Pure.
+ */
+
+/**
+ * Returns why the clients must wait, if they must. Only their first move after a failover can be
+ * held: any other record is lossless or has been confirmed, and a cluster that the gateway already
+ * serves is compared with nothing.
+ *
+ * @param revision the new primary's; undefined while it cannot be read
+ */
+function findRevisionHold(
+  last: LastServed | undefined,
+  named: NamedPrimary | undefined,
+  revision: number | undefined,
+): string | undefined {
+  if (last === undefined || !named?.record.isFailover || named.primary === last.side)
+    return undefined;
+  if (revision !== undefined && revision >= last.revision) return undefined;
+  const found =
+    revision === undefined
+      ? 'is not known to have reached that'
+      : `is only at ${formatCount(revision)}`;
+  return `it holds its clients, because it has seen revision ${formatCount(last.revision)} at the old primary, and the new one ${found}: ${describeRelease(named.record, ['revisions'])}`;
 }

@@ -4,8 +4,9 @@ import { keyTypeOf, probeMembers } from '../base/tls/member-probe.ts';
 import { readPkiFolder } from '../base/tls/pki-folder.ts';
 import { clientOptions } from '../base/tls/tls-context.ts';
 import { loadTlsFiles } from '../base/tls/tls-files.ts';
+import { shellQuote } from '../base/util/shell-quote.ts';
 import { clientFilesOf } from '../clusters/client-files.ts';
-import type { OptionPrefix } from '../config/load.ts';
+import { ETCDCTL_VARIABLES, type OptionPrefix } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import { GATEWAY_DATA_DIR, isServiceConfig } from '../config/systemd.ts';
 import { portOf } from '../config/virtual-urls.ts';
@@ -21,12 +22,11 @@ import {
 import { configText, isWrittenByInit } from './config-text.ts';
 import { isSecure } from './endpoints.ts';
 import type { Facts } from './facts.ts';
-import { loginScript } from './gateway-login.ts';
 import {
   findGatewayObstacle,
   GATEWAY_USER,
-  type GatewayFacts,
   gatewayChoices,
+  type GatewayFacts,
   gatewayFileOf,
   gatewayLogins,
   type LoginFacts,
@@ -201,4 +201,47 @@ async function prepareCertificates(
 async function isRejected(identity: Identity, endpoints: readonly string[]): Promise<boolean> {
   const members = await probeMembers(endpoints, await loadTlsFiles(identity));
   return members.some(({ outcome }) => outcome === 'rejected');
+}
+
+/**
+ * Returns a script that creates the gateways' user at one cluster, since `init` itself changes neither.
+ * Variables keep the password out of the process list, and replace any that the shell has.
+ *
+ * @param asService false if the service's login may not create users, so that the caller must supply one
+ */
+function loginScript(
+  side: OptionPrefix,
+  config: Config,
+  passwordFile: string,
+  asService: boolean,
+): string {
+  const names = [
+    'Endpoints',
+    'Cacert',
+    'Cert',
+    'Key',
+    ...(asService ? ['User' as const] : []),
+  ] as const;
+  const variables = names.flatMap(name => {
+    const value = config[`${side}${name}`];
+    return value ? `${ETCDCTL_VARIABLES[`source${name}`]}=${shellQuote(String(value))}` : [];
+  });
+  const rootFile = config[`${side}PasswordFile`];
+  if (asService && config[`${side}User`] && rootFile)
+    variables.push(`ETCDCTL_PASSWORD="$(cat ${shellQuote(rootFile)})"`);
+  return `${[
+    "# Written by `etcd-syncer init`. Creates a user that may read only etcd-syncer's own keys.",
+    'set -e',
+    ...variables.map(variable => `export ${variable}`),
+    `etcdctl role get ${GATEWAY_USER} >/dev/null 2>&1 || etcdctl role add ${GATEWAY_USER}`,
+    `etcdctl role grant-permission --prefix ${GATEWAY_USER} read ${shellQuote(config.checkpointPrefix)}`,
+    `etcdctl user get ${GATEWAY_USER} >/dev/null 2>&1 ||`,
+    `  etcdctl user add ${GATEWAY_USER} --interactive=false <${shellQuote(passwordFile)}`,
+    `etcdctl user grant-role ${GATEWAY_USER} ${GATEWAY_USER}`,
+    `export ETCDCTL_USER=${GATEWAY_USER} ETCDCTL_PASSWORD="$(cat ${shellQuote(passwordFile)})"`,
+    `etcdctl get ${shellQuote(config.checkpointPrefix)} >/dev/null || {`,
+    `  echo ${shellQuote(`If the user already existed, copy its password to ${passwordFile}.`)} >&2`,
+    '  exit 1',
+    '}',
+  ].join('\n')}\n`;
 }

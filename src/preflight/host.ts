@@ -4,8 +4,8 @@ import { dirname, join, resolve } from 'node:path';
 import { errorText, SyncerError, systemCode, toSyncerError } from '../base/errors/errors.ts';
 import {
   collectFindings,
-  type Finding,
   failed,
+  type Finding,
   notice,
   ok,
   skipped,
@@ -18,16 +18,17 @@ import { withTask } from '../base/tasks.ts';
 import { diskUsage } from '../base/util/disk-usage.ts';
 import { diskSpaceShortage, freeBytes } from '../base/util/files.ts';
 import { percentilesOf } from '../base/util/percentiles.ts';
-import { formatBytes } from '../base/util/units.ts';
+import { formatBytes, formatCountOf } from '../base/util/units.ts';
+import type { Config } from '../config/options.ts';
 import type { HttpConfig } from '../config/options/http.ts';
 import type { ProgramConfig } from '../config/options/program.ts';
-import type { Config } from '../config/options.ts';
+import { describeDamage, findDamage, partsOf } from '../history/replay/verify.ts';
+import { listTimelines } from '../history/store/layout.ts';
 import { HttpServer } from '../server/http/server.ts';
 import { etcdProbes } from '../server/status/probes/etcd-probes.ts';
 import { isLocked } from '../storage/log/lock.ts';
 import { verifyLog } from '../storage/log/recover.ts';
 import { checkLocalCertificates } from './certificate-expiry.ts';
-import { checkHistoryFiles } from './history-files.ts';
 import type { SourcePreflightOptions } from './options.ts';
 import { checkPacketSize } from './packet-size.ts';
 import { DISK_SPACE_CHECK, evaluateDisk, evaluateRetention, type SourceLoad } from './sizing.ts';
@@ -194,4 +195,23 @@ export async function* hostPreflight(
   yield* await collectFindings('our certificates', () => checkLocalCertificates(config));
   // This precedes the checks of the clusters, because it explains their timeouts.
   yield* await checkPacketSize('MTU', [...etcdProbes(config, [], logger), ...otherProbes], options);
+}
+
+const CHECK = 'history files';
+
+/** Verifies the history in `root`, if there is one. Damage is no error, because `run` can still start. */
+async function checkHistoryFiles(root: string, signal: AbortSignal): Promise<Finding[]> {
+  const findings: Finding[] = [];
+  try {
+    const parts = partsOf(await listTimelines(root));
+    for (const part of parts) {
+      const damage = await withTask('verifying the history', () => findDamage(part, signal));
+      if (damage) findings.push(warning(CHECK, 'HISTORY_DAMAGED', describeDamage(damage)));
+    }
+    if (parts.length === 0 || findings.length > 0) return findings;
+    return [ok(CHECK, `no damage in ${formatCountOf(parts.length, 'base')} and the later entries`)];
+  } catch (error) {
+    signal.throwIfAborted();
+    return [...findings, unknown(CHECK, `could not read the history: ${errorText(error)}`)];
+  }
 }

@@ -1,18 +1,24 @@
 import { join } from 'node:path';
 import { type ByteString, fromByteString } from '../base/model/bytes.ts';
 import { isCompacted } from '../etcd/client/is-compacted.ts';
-import { SNAPSHOT_FILE } from '../storage/saves/summary.ts';
-import { SnapshotFile } from '../storage/snapshot/snapshot-file.ts';
-import { DELETIONS_FILE, readDeletionLog } from '../old-source/deletions/deletion-log.ts';
-import { readProvenRewrites } from '../old-source/watchers/rewrites.ts';
-import { findBump } from './bump.ts';
 import { findSnapshot, isWholeSnapshot, type Save } from '../old-source/conflicts/folder.ts';
 import type { ForkBounds } from '../old-source/conflicts/fork.ts';
 import { addLaterWrites } from '../old-source/conflicts/later-writes.ts';
-import type { Primary } from '../old-source/conflicts/primary.ts';
-import { addKeysAtFork, readListedKeys, type SavedKey, type SavedKeys } from '../old-source/conflicts/saved-keys.ts';
-import { compareSnapshot } from './saved-snapshot.ts';
+import { type Primary, tryDownload } from '../old-source/conflicts/primary.ts';
+import {
+  addKeysAtFork,
+  readListedKeys,
+  type SavedKey,
+  type SavedKeys,
+} from '../old-source/conflicts/saved-keys.ts';
 import type { PrimaryEvidence } from '../old-source/conflicts/verdict.ts';
+import { DELETIONS_FILE, readDeletionLog } from '../old-source/deletions/deletion-log.ts';
+import { readProvenRewrites } from '../old-source/watchers/rewrites.ts';
+import { SNAPSHOT_FILE } from '../storage/saves/summary.ts';
+import { checkRow } from '../storage/snapshot/rows.ts';
+import { BucketName, mainRevision } from '../storage/snapshot/schema.ts';
+import { SnapshotFile } from '../storage/snapshot/snapshot-file.ts';
+import { compareSnapshot } from './saved-snapshot.ts';
 
 /* Reads each kind of save together with its evidence. */
 
@@ -161,4 +167,24 @@ function isRelated({ keys, fork }: ForkedKeys): boolean {
   return (
     fork.earliest > 0 || keys.values().some(({ live, order }) => live?.createRevision === order)
   );
+}
+
+/**
+ * `etcdutl snapshot restore --bump-revision` adds a row without a key, which no compaction removes.
+ * Every earlier write is from the backup. Returns the last such revision up to `limit`, or 0 if there
+ * is none, or the login may not take a snapshot.
+ */
+async function findBump(primary: Primary, limit: number): Promise<number> {
+  const path = await tryDownload(primary);
+  if (path === undefined) return 0;
+  await using snapshot = await SnapshotFile.open(path);
+  for await (const leaf of snapshot.leaves(BucketName.Key, 'descending')) {
+    primary.signal.throwIfAborted();
+    for (let i = leaf.count - 1; i >= 0; i -= 1) {
+      if (checkRow(path, leaf, i) !== undefined) continue;
+      const revision = mainRevision(leaf.key(i));
+      if (revision <= limit) return revision;
+    }
+  }
+  return 0;
 }

@@ -9,7 +9,12 @@ import { SNAPSHOT_FILE } from '../storage/saves/summary.ts';
 import { SnapshotFile } from '../storage/snapshot/snapshot-file.ts';
 import type { Change } from '../old-source/change.ts';
 import { type Inputs, readPrimaryEvidence, readSavedKeys } from './evidence.ts';
-import { findSnapshot, isWholeSnapshot, readChanges, type Save } from '../old-source/conflicts/folder.ts';
+import {
+  findSnapshot,
+  isWholeSnapshot,
+  readChanges,
+  type Save,
+} from '../old-source/conflicts/folder.ts';
 import type { ForkBounds } from '../old-source/conflicts/fork.ts';
 import type { SavedKey, SavedKeys } from '../old-source/conflicts/saved-keys.ts';
 import { contentOf, isSame, type Verdict, verdictOf } from '../old-source/conflicts/verdict.ts';

@@ -1,7 +1,4 @@
-import type {
-  SwitchoverAttempt,
-  SwitchoverCheck,
-} from '../../src/status/switchover-status.ts';
+import type { SwitchoverAttempt, SwitchoverCheck } from '../../src/status/switchover-status.ts';
 import type { SWITCHOVER_PATHS } from '../../src/server/operations/api.ts';
 import type { EtcdMember } from './cluster.ts';
 import { HTTP_TOKEN, type ReplicaPair } from './replica-pair.ts';

@@ -5,11 +5,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { createLogger } from '../../src/base/logger.ts';
 import { contextOf } from '../../src/config/context.ts';
 import { loadConfig } from '../../src/config/load.ts';
-import {
-  estimateLostRevisions,
-  MAX_JUMP,
-  planSkip,
-} from '../../src/promotion/skip-plan.ts';
+import { estimateLostRevisions, MAX_JUMP, planSkip } from '../../src/promotion/skip-plan.ts';
 import {
   readSourceRevision,
   SourceRevision,

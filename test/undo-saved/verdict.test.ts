@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { objectionTo } from '../../src/undo-saved/plan.ts';
 import type { SavedKey } from '../../src/old-source/conflicts/saved-keys.ts';
 import {
   contentOf,
@@ -7,7 +6,8 @@ import {
   verdictOf,
 } from '../../src/old-source/conflicts/verdict.ts';
 import { isWrittenByBoth } from '../../src/old-source/conflicts/written-by-both.ts';
-import { findFork } from '../../src/replica/failback/fork.ts';
+import { findFork } from '../../src/replica/failback/save.ts';
+import { objectionTo } from '../../src/undo-saved/plan.ts';
 
 const content = (value: string, lease = 0n) => contentOf({ value: Buffer.from(value), lease });
 const at = (modRevision: number, value: string, lease = 0n) => ({

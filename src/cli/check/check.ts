@@ -1,4 +1,6 @@
 import type { Command } from 'commander';
+import { SyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
 import { limitHeapGrowth } from '../../base/util/heap.ts';
 import { WAIT_SECONDS } from '../../check/check.ts';
 import { planRepair } from '../../check/repair-plan.ts';
@@ -7,7 +9,9 @@ import { scopeOf } from '../../check/scope.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import type { RunningSyncer } from '../../server/admin-client.ts';
 import type { SnapshotMeta } from '../../storage/snapshot/snapshot-file.ts';
+import { fetchStatus } from '../inspect/status.ts';
 import { commandIn, modeOf } from '../modes.ts';
 import { defaultWorkDir, withBackup } from '../options/backup.ts';
 import { addOptions, parseClusterId, parseCount } from '../options/command-options.ts';
@@ -24,12 +28,11 @@ import {
   standaloneFlag,
   validateCheckFlags,
 } from './flags.ts';
-import { warnOfHistoryProblem } from './history-problem.ts';
 import { readLogins } from './logins.ts';
 import { applyRepair, requireRepairAccess } from './repair.ts';
-import { type CheckOutcome, checkJson, checkText, exitCodeOf } from './report.ts';
+import { checkJson, type CheckOutcome, checkText, exitCodeOf } from './report.ts';
 import { CheckResumeFile } from './resume-file.ts';
-import { type CommonCheckOptions, checkSource } from './run.ts';
+import { checkSource, type CommonCheckOptions } from './run.ts';
 import { ShownPlan } from './shown-plan.ts';
 import { primaryOfSnapshot } from './snapshot-origin.ts';
 import { tellService } from './tell-service.ts';
@@ -221,4 +224,20 @@ async function checkAndRepair(
   // The output is about to show the postponed steps.
   await (postponed.length > 0 ? shown.store(postponed, common.logger) : shown.remove());
   return { report, repair: { ...outcome, done } };
+}
+
+/** `check` reads no history, but its clean result must not hide what the service knows about it. */
+async function warnOfHistoryProblem(
+  running: RunningSyncer,
+  sourceId: bigint,
+  logger: Logger,
+): Promise<void> {
+  try {
+    const { history, source } = await fetchStatus(running);
+    if (history?.problem !== undefined && source.cluster_id === sourceId.toString(16))
+      logger.warn(`the history is incomplete: ${history.problem}`);
+  } catch (error) {
+    if (!(error instanceof SyncerError)) throw error;
+    logger.debug({ reason: error.message }, 'could not ask the service about its history');
+  }
 }

@@ -9,11 +9,7 @@ import { withTimeout } from '../../base/util/pause.ts';
 import { environmentName } from '../../config/options.ts';
 import { fenceFlag, isFence, ONLY_STANDBY_FENCE } from '../../promotion/options.ts';
 import { isPromotionComplete, outcomeOf } from '../../promotion/outcome.ts';
-import {
-  type PromotionRequest,
-  type PromotionStatus,
-  withFlags,
-} from '../../promotion/types.ts';
+import { type PromotionRequest, type PromotionStatus, withFlags } from '../../promotion/types.ts';
 
 /*
  * --fence-command: the operator's program that keeps clients away from the source. Fencing takes a

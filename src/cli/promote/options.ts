@@ -5,11 +5,7 @@ import { readConfigFile } from '../../config/config-file.ts';
 import { type LoadedConfig, loadSettings, type Setting } from '../../config/load.ts';
 import type { Config, OptionName } from '../../config/options.ts';
 import { usesStoredOptions } from '../../config/stored-options.ts';
-import {
-  inDirection,
-  type PromotionOptions,
-  pickOptions,
-} from '../../promotion/options.ts';
+import { inDirection, type PromotionOptions, pickOptions } from '../../promotion/options.ts';
 import { isTrustedFile, unlessAbsent } from '../pair/find/access.ts';
 import { fileAt } from '../pair/find/candidates.ts';
 import { compare } from '../pair/find/choose.ts';

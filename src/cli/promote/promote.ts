@@ -17,11 +17,7 @@ import {
   type PromotionOptions,
   withBackgroundLimit,
 } from '../../promotion/options.ts';
-import {
-  type PromotionRequest,
-  type PromotionStatus,
-  withFlags,
-} from '../../promotion/types.ts';
+import { type PromotionRequest, type PromotionStatus, withFlags } from '../../promotion/types.ts';
 import { socketUrl } from '../../server/admin-client.ts';
 import { hasReturned } from '../../server/status/situation.ts';
 import { isReversedIn, type Status } from '../../server/status/status.ts';

@@ -2,21 +2,26 @@ import { resolve } from 'node:path';
 import { type Command, InvalidArgumentError } from 'commander';
 import type { Finding } from '../../base/errors/finding.ts';
 import { printable } from '../../base/util/printable.ts';
+import { shellQuote } from '../../base/util/shell-quote.ts';
 import { refuseUnsafeOptions } from '../../config/applicability.ts';
-import { contextOf } from '../../config/context.ts';
-import { type LoadedConfig, loadConfig, loadSettings } from '../../config/load.ts';
+import { type Context, contextOf } from '../../config/context.ts';
+import { loadConfig, type LoadedConfig, loadSettings } from '../../config/load.ts';
 import { type Config, environmentName } from '../../config/options.ts';
 import { completeCommands } from '../../config/suggestions.ts';
 import { PACKAGED_CONFIG } from '../../config/systemd.ts';
 import { path } from '../../config/values.ts';
 import { configWarnings } from '../../config/warnings.ts';
+import { needsHighRevision } from '../../init/applications.ts';
+import type { Facts } from '../../init/facts.ts';
 import { inboundRules, outboundRules } from '../../init/firewall.ts';
 import { otherInstanceSteps } from '../../init/ha.ts';
 import type { Outcome } from '../../init/init.ts';
+import { peerUrlsOf } from '../../init/plan.ts';
 import type { InitFlags } from '../../init/request.ts';
 import { isFault, isShownByInit } from '../../init/shown-findings.ts';
 import { migrationSteps } from '../../init/zookeeper-plan.ts';
-import { modeOf } from '../modes.ts';
+import { liftCommandsOf } from '../maintain/lift.ts';
+import { commandInAnyMode, modeOf } from '../modes.ts';
 import { addOptions } from '../options/command-options.ts';
 import { completeConfig } from '../options/load-config.ts';
 import { findConfigFile, LOCAL_CONFIG } from '../pair/find/candidates.ts';
@@ -32,8 +37,7 @@ import {
 } from './init-certificates.ts';
 import { gatewaySteps, loginSteps, renewalSteps } from './init-gateway.ts';
 import { withAnswers } from './init-questions.ts';
-import { revisionSteps } from './init-revisions.ts';
-import { failbackStep, kitStep, LAST_STEP, numbered, type Step, startSteps } from './init-steps.ts';
+import { failbackStep, kitStep, LAST_STEP, numbered, startSteps, type Step } from './init-steps.ts';
 import { printFinding, runChecks } from './preflight.ts';
 
 /** After a promotion, the service neither adopts nor joins, and the failback removes the old learner. */
@@ -231,4 +235,36 @@ function report(lines: readonly Line[]): void {
     process.stdout,
     mapLines(lines, line => printable(withManualPaths(line))),
   );
+}
+
+/**
+ * Returns the step that gives a mirror safe revisions. Only a restore can do that, which costs nothing
+ * while the standby is empty.
+ */
+async function revisionSteps(
+  context: Context,
+  { source, dest }: Facts,
+  out: string,
+): Promise<string[]> {
+  const canRestore = dest.contents?.hasKeys === false && peerUrlsOf(dest).length > 0;
+  if (!(canRestore && source.contents && needsHighRevision(source.contents)))
+    return [
+      "If clients remember revisions, as watchers do, raise the standby's:",
+      `  etcd-syncer lift --config=${shellQuote(out)}`,
+    ];
+  const revisions = { source: source.contents.revision, destination: dest.contents.revision };
+  const { save, restore } = liftCommandsOf(await commandInAnyMode('lift')(context, revisions));
+  if (save.length === 0) return [];
+  return [
+    "Raise the standby's revision now, while it is empty. Otherwise, clients that remember the primary's revisions may mistake old data for new after a failover.",
+    'Save the standby:',
+    ...indented(save),
+    "Stop its members, and move their data directories aside. Copy the file to each member, and restore it there. Change --data-dir if the member's directory is elsewhere:",
+    ...indented(restore),
+    'Start its members again.',
+  ];
+}
+
+function indented(commands: readonly string[]): string[] {
+  return commands.flatMap(command => `  ${command}`.split('\n'));
 }

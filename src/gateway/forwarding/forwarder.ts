@@ -1,13 +1,12 @@
+import { readFile } from 'node:fs/promises';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
-import { errorText } from '../../base/errors/errors.ts';
+import { errorText, systemCode } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { listenOn } from '../../base/net/listen.ts';
 import { startRepeating } from '../../base/util/pause.ts';
 import { Connection, type ConnectionOwner } from './connection.ts';
-import { connectionsWithinFileLimit } from './file-limit.ts';
 import { BufferPool } from './pump.ts';
 import { readDeliveries } from './silent-paths.ts';
-import { StallWatch } from './stalls.ts';
 import { SOCKET_OPTIONS, type Target, Targets } from './targets.ts';
 
 export type { Target };
@@ -205,5 +204,50 @@ export class Forwarder {
   #disconnect(connection: Connection): void {
     this.#counters.disconnected++;
     connection.reset();
+  }
+}
+
+/** For reading the records, the stored state, probes and the HTTP port. */
+const RESERVED_FILES = 256;
+
+/**
+ * How many connections fit into the limit on open files. A gateway that ran out of files could no
+ * longer read the primary record.
+ */
+async function connectionsWithinFileLimit(): Promise<number> {
+  const limits = await readFile('/proc/self/limits', 'utf8').catch(error => {
+    if (systemCode(error) === 'ENOENT') return '';
+    throw error;
+  });
+  const files = Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? Number.POSITIVE_INFINITY);
+  return Math.floor((files - Math.min(RESERVED_FILES, files / 2)) / 2);
+}
+
+const BEAT_MS = 250;
+/** Also how long the listen queue may take to empty afterwards. */
+const STALL_MS = 500;
+
+/**
+ * Notices that the process was frozen or starved of CPU. The kernel accepts connections meanwhile, so
+ * their clients may have given up long before the gateway sees them.
+ */
+class StallWatch implements Disposable {
+  readonly #timer = setInterval(() => this.#beat(), BEAT_MS).unref();
+  #beatMs = performance.now();
+  #stalledMs = Number.NEGATIVE_INFINITY;
+
+  get hasJustStalled(): boolean {
+    this.#beat();
+    return this.#beatMs - this.#stalledMs < STALL_MS;
+  }
+
+  [Symbol.dispose](): void {
+    clearInterval(this.#timer);
+  }
+
+  #beat(): void {
+    const nowMs = performance.now();
+    if (nowMs - this.#beatMs > STALL_MS) this.#stalledMs = nowMs;
+    this.#beatMs = nowMs;
   }
 }

@@ -1,19 +1,21 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { applyInTurns } from '../../apply/apply-in-turns.ts';
-import { restrictToReading } from '../../apply/semantics.ts';
+import { representativeReleases, restrictToReading, sourceProfile } from '../../apply/semantics.ts';
+import type { SourceProfile } from '../../apply/types.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
-import type { Applied, Change, KeyRecord } from '../../base/model/changes.ts';
+import type { Applied, Change, KeyRecord, MembershipState } from '../../base/model/changes.ts';
+import { compareVersions } from '../../base/model/versions.ts';
 import { startTask } from '../../base/tasks.ts';
 import { type Entry, EntryType } from '../../etcd/wire/types.ts';
 import { loadState } from '../../storage/snapshot/load-state.ts';
 import type { KeySnapshot, SnapshotRow } from '../../storage/snapshot/snapshot-file.ts';
 import { MAX_REPLAY_BYTES, State } from '../../storage/state/state.ts';
 import type { Base } from '../store/layout.ts';
+import type { SourceFacts } from '../store/source-facts.ts';
 import { readCarried, type Uncertainty } from './carried.ts';
 import { Footprint, type Interest } from './footprint.ts';
 import { changesOf, copyOf, revisionsAfter, snapshotAt } from './past-revisions.ts';
-import { type EraProfile, profileAt } from './profiles.ts';
 import type { ReplayInput, Timeline } from './timeline.ts';
 import type { Workspace } from './workspace.ts';
 
@@ -252,4 +254,38 @@ export function* writesOf(changes: readonly Change[]): Generator<KeyWrite> {
     if (change.kind === 'put' || change.kind === 'delete') yield change;
     else if (change.kind === 'delete-keys') for (const key of change.keys) yield { key };
   }
+}
+
+/** A profile, and the last entry for which it holds if the membership stays the same. */
+interface EraProfile extends SourceProfile {
+  readonly membership: MembershipState;
+  readonly lastIndex: number;
+}
+
+/**
+ * Lists the ways in which the members may have applied entry `index`, the most likely first. An
+ * upgrade is noticed after it has begun, so the next era's versions are possible too. Before the
+ * first era, so is every patch release of the cluster's version.
+ */
+function profileAt(
+  { eras, min_lease_ttl: minLeaseTtl }: SourceFacts,
+  index: number,
+  membership: MembershipState,
+): EraProfile {
+  const { clusterVersion, members } = membership;
+  const era = eras.findLast(({ after }) => after < index);
+  const next = eras.find(({ after }) => after >= index);
+  const [seen = [], later = []] = [era?.versions, next?.versions];
+  const minor = clusterVersion.replace(/\d+$/, '');
+  const fits = (versions: readonly string[]): boolean =>
+    versions.some(version => version.startsWith(minor));
+  const isOutdated = seen.every(version => compareVersions(version, clusterVersion) < 0);
+  const anyPatch = representativeReleases([clusterVersion]);
+  const guesses = fits(later) ? [later, anyPatch] : [anyPatch, later];
+  const candidates = (isOutdated ? guesses : [seen, later]).filter(({ length }) => length > 0);
+  const voters = [...members.values()].filter(({ isLearner }) => !isLearner).length;
+  const readings = (candidates.length > 0 ? candidates : [[]]).flatMap(
+    versions => sourceProfile(versions, voters, minLeaseTtl).readings,
+  );
+  return { readings, minLeaseTtl, membership, lastIndex: next?.after ?? Number.POSITIVE_INFINITY };
 }

@@ -17,7 +17,12 @@ import { refuseOtherService } from './other-service.ts';
 import { type Hold, Pipeline } from '../pipeline/pipeline.ts';
 import type { Promoter } from '../promote/promoter.ts';
 import type { RehearsalTracker } from '../rehearsal/tracker.ts';
-import type { ActivePeriod, AttemptOutcome, OpenedSource, SourceSession } from '../source-api/driver.ts';
+import type {
+  ActivePeriod,
+  AttemptOutcome,
+  OpenedSource,
+  SourceSession,
+} from '../source-api/driver.ts';
 import { refusePromoted, validateHistory } from '../writer/validate-checkpoint.ts';
 
 export interface AttemptOptions {

@@ -1,5 +1,9 @@
 import { required } from '../../base/util/required.ts';
-import { DESTINATION_FAILOVER_WRITER, isOpened, withSeedingProgress } from '../../checkpoint/stage.ts';
+import {
+  DESTINATION_FAILOVER_WRITER,
+  isOpened,
+  withSeedingProgress,
+} from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { type Permit, requestPermit } from '../../clusters/overwrite/gate.ts';
 import type { DestinationFailover } from '../../clusters/primary/destination-failover.ts';

@@ -2,10 +2,7 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { refusalIn } from '../../base/errors/state-table.ts';
 import { withTask } from '../../base/tasks.ts';
 import { requireEndpoints } from '../../config/required.ts';
-import type {
-  FailbackStatus,
-  MirrorFailbackPlan,
-} from '../../status/switchover-status.ts';
+import type { FailbackStatus, MirrorFailbackPlan } from '../../status/switchover-status.ts';
 import { openSocket } from '../../server/admin-client.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { FailbackApi } from '../../server/operations/api.ts';

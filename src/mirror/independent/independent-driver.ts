@@ -6,7 +6,12 @@ import { keyFilterOf } from '../../config/key-filter.ts';
 import { runThenClose } from '../../storage/data-dir/storage.ts';
 import type { PassiveRole } from '../ha/contender.ts';
 import { BufferedSource, type OpenConnection } from '../source-api/buffered-source.ts';
-import type { ActivePeriod, HaElection, SourceDriver, SourceSession } from '../source-api/driver.ts';
+import type {
+  ActivePeriod,
+  HaElection,
+  SourceDriver,
+  SourceSession,
+} from '../source-api/driver.ts';
 import { RecentDeletes } from '../writer/recent-deletes.ts';
 import { SourceFollower } from './source-follower.ts';
 

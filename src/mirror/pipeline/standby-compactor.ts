@@ -1,11 +1,16 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
+import type { StateReader } from '../../base/model/changes.ts';
+import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { repeat } from '../../base/util/pause.ts';
 import { checkpointKey } from '../../checkpoint/checkpoint.ts';
 import { isOpened, seedingOf } from '../../checkpoint/stage.ts';
 import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import type { RunContext } from '../../config/context.ts';
+import { targetPages } from '../../etcd/paging/key-pages.ts';
+import { isSessionLease } from '../../ownership/ownership.ts';
 import type { LocalState } from '../../storage/data-dir/storage.ts';
+import { type CheckpointAccess, writerOf } from '../audit/positions.ts';
 import {
   describeForeignKey,
   findOtherTenant,
@@ -14,7 +19,6 @@ import {
   UsageReader,
 } from './compaction-steps.ts';
 import type { Destination } from './destination.ts';
-import { findDirectRegistration } from './direct-registration.ts';
 import { HistoryBudget } from './history-budget.ts';
 
 interface CompactedPipeline {
@@ -120,4 +124,31 @@ export class StandbyCompactor {
   #report(text: string): void {
     this.#context.errors.report(new SyncerError('DEST_NOT_COMPACTED', text));
   }
+}
+
+/** Returns a key that another client has written within a replicated service registry. */
+export async function findDirectRegistration(
+  access: CheckpointAccess,
+  filter: KeyFilter,
+  state: Pick<StateReader, 'getKeyHead' | 'getLease'>,
+  signal: AbortSignal,
+): Promise<ByteString | undefined> {
+  const isReplicated = (key: ByteString, lease: bigint): boolean => {
+    signal.throwIfAborted();
+    return lease === 0n
+      ? state.getKeyHead(filter.unmap(key)) !== undefined
+      : isSessionLease(lease, filter, state);
+  };
+  const pages = targetPages({
+    client: access.client,
+    filter,
+    after: '' as ByteString,
+    keysOnly: false,
+    retry: (_, attempt) => attempt(),
+  });
+  // The state may be ahead of the page, or behind it.
+  for await (const page of pages)
+    for (const [key, { lease, revision = 0 }] of page)
+      if (!isReplicated(key, lease) && (await writerOf(access, revision)) !== 'pair') return key;
+  return undefined;
 }

@@ -8,7 +8,11 @@ import { ApplyLoop } from '../pipeline/apply-loop.ts';
 import { permitComparison } from '../pipeline/comparison-permit.ts';
 import { buildDestination, type Destination } from '../pipeline/destination.ts';
 import { SnapshotInstall } from '../pipeline/snapshot-install.ts';
-import type { OfflineSource, OfflineSourceOptions, OpenOfflineSource } from '../source-api/source.ts';
+import type {
+  OfflineSource,
+  OfflineSourceOptions,
+  OpenOfflineSource,
+} from '../source-api/source.ts';
 import type { ReplicationEnd, RetireResult } from '../source-api/stream.ts';
 import type { AccessOptions } from '../writer/auth/access-guard.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';

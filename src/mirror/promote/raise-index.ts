@@ -1,8 +1,4 @@
-import {
-  addRaftEntries,
-  readRaftIndex,
-  SMALL_INDEX_GAP,
-} from '../../client-apps/survey/tokens.ts';
+import { addRaftEntries, readRaftIndex, SMALL_INDEX_GAP } from '../../client-apps/survey/tokens.ts';
 import { errorText } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import type { Context } from '../../config/context.ts';

@@ -1,13 +1,14 @@
-import type { AskGate } from '../../client-apps/test-keys.ts';
-import { SyncerError } from '../../base/errors/errors.ts';
+import { join } from 'node:path';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { ROOT } from '../../base/model/auth.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
+import { readIfExists, replaceFile } from '../../base/util/files.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import { RehearsalMarker } from '../../checkpoint/rehearsal-marker.ts';
 import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
+import type { AskGate } from '../../client-apps/test-keys.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import { CONFIRM_CLEANUP, listNames } from '../../status/cleanup-status.ts';
 import type { ClusterWriter } from '../../etcd/client/cluster-writer.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { toBigInt, toNumber } from '../../etcd/client/int64.ts';
@@ -15,14 +16,17 @@ import { leaseIds, leaseKeys, revokeLease } from '../../etcd/client/leases.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 import { type Ownership, ownershipOf } from '../../ownership/ownership.ts';
+import { CONFIRM_CLEANUP, listNames } from '../../status/cleanup-status.ts';
+import { AUTH_FILE } from '../../storage/saves/summary.ts';
 import { findNewLearners } from '../audit/additions.ts';
 import { type AuthItem, describeItem, digestOf, readAuthStore } from '../audit/auth-items.ts';
 import { LeftoverStore } from '../audit/leftover-record.ts';
 import { ALL_KEYS, findKeys, summarize } from '../audit/leftovers.ts';
 import { readAuditPositions } from '../audit/positions.ts';
+import { authLinesOf } from '../writer/auth/replaced-auth.ts';
+import { readNamedAuth } from '../writer/auth/scoped-changes.ts';
 import { addedSince, type Baseline, knownAt, removableSince } from './baseline.ts';
 import { keyOf, type PromotedStandby } from './evidence.ts';
-import { saveTestAuth } from './save-test-auth.ts';
 
 const REQUESTS_IN_FLIGHT = 64;
 
@@ -221,5 +225,29 @@ function removalOf(item: AuthItem): [string, ...ByteString[]] {
       return ['UserRevokeRole', item.user, item.role];
     case 'permission':
       return ['RoleRevokePermission', item.role, item.permission.key, item.permission.rangeEnd];
+  }
+}
+
+/**
+ * Adds the users and roles from which the cleanup removes something to the save of a rehearsal. As
+ * with the test's keys, a failure to write them does not stop the undo, which may be for a failover.
+ */
+async function saveTestAuth(
+  { client, context: { logger } }: PromotedStandby,
+  removed: readonly AuthItem[],
+  folder: string,
+): Promise<void> {
+  const userNames = new Set(removed.flatMap(item => ('user' in item ? [item.user] : [])));
+  const roleNames = new Set(removed.flatMap(item => ('role' in item ? [item.role] : [])));
+  if (userNames.size + roleNames.size === 0) return;
+  const { users, roles } = await readNamedAuth(client, [...userNames], [...roleNames]);
+  const lines = authLinesOf({ users: [...users.values()], roles: [...roles.values()] });
+  const file = join(folder, AUTH_FILE);
+  try {
+    // An interrupted attempt may have removed some already.
+    await replaceFile(file, ((await readIfExists(file)) ?? '') + lines.join(''));
+    logger.warn({ file }, "saved the test's users and roles");
+  } catch (error) {
+    logger.warn({ reason: errorText(error) }, "could not save the test's users and roles");
   }
 }

@@ -1,20 +1,23 @@
+import { setImmediate } from 'node:timers/promises';
+import { startRepeating } from '../../base/util/pause.ts';
+import type { RehearsalCheckpoint } from '../../checkpoint/types.ts';
 import {
+  type FindEnded,
   InheritedLeases,
   type RehearsalProof,
 } from '../../client-apps/inherited-leases/inherited-leases.ts';
 import { pollSource } from '../../client-apps/inherited-leases/poll-source.ts';
 import type { InheritedLeasesStatus } from '../../client-apps/inherited-leases/status.ts';
-import { startRepeating } from '../../base/util/pause.ts';
-import type { RehearsalCheckpoint } from '../../checkpoint/types.ts';
 import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import { requestPermit } from '../../clusters/overwrite/gate.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { leaseKeys } from '../../etcd/client/leases.ts';
+import type { LocalState } from '../../storage/data-dir/storage.ts';
 import { readSnapshotLeases } from '../../storage/snapshot/snapshot-leases.ts';
 import type { Pipeline } from '../pipeline/pipeline.ts';
+import type { LeaseEndReader, SourceStream } from '../source-api/stream.ts';
 import { LeaseScope } from '../writer/leases/lease-scope.ts';
-import { scanBacklog } from './ended-leases.ts';
 import { readEvidence } from './evidence.ts';
 
 const DEADLINE_MS = 5_000;
@@ -98,4 +101,34 @@ export class RehearsalLeases implements AsyncDisposable {
     const keys = await leaseKeys(client, id);
     return keys !== undefined && scope.maySettle(keys, this.#pipeline.storage.state);
   }
+}
+
+/** Finds ended leases in the entries and snapshots that wait for the end of a rehearsal. */
+function scanBacklog(
+  { source, storage }: { readonly source: SourceStream; readonly storage: LocalState },
+  reader: LeaseEndReader,
+  signal: AbortSignal,
+): FindEnded {
+  let scanned = storage.state.confirmed.index;
+  /** Outlives a scan that fails halfway. */
+  const ended: bigint[] = [];
+  return async alive => {
+    const snapshot = storage.snapshots.find();
+    if (snapshot !== undefined && snapshot.position.index > scanned) {
+      const present = await readSnapshotLeases(snapshot);
+      for (const id of alive) if (!present.has(id)) ended.push(id);
+      scanned = snapshot.position.index;
+    }
+    for (const last = source.committed; scanned < last; await setImmediate()) {
+      signal.throwIfAborted();
+      const entries = await source.entries.read(scanned + 1, last);
+      if (entries.length === 0) break;
+      for (const entry of entries) {
+        signal.throwIfAborted();
+        for (const id of await reader.endedBy(entry)) if (alive.has(id)) ended.push(id);
+        scanned = entry.index;
+      }
+    }
+    return ended.splice(0);
+  };
 }

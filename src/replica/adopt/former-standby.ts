@@ -11,7 +11,11 @@ import type { MemberClient } from '../virtual-members/member-clients.ts';
 import { logInOnceStarted } from '../virtual-members/running-cluster.ts';
 import { isOwn } from '../member-lists/own-members.ts';
 import { isBeingPromoted } from '../member-lists/promotion-mark.ts';
-import { discoverStandby, type StandbyCluster, virtualName } from '../member-lists/standby-cluster.ts';
+import {
+  discoverStandby,
+  type StandbyCluster,
+  virtualName,
+} from '../member-lists/standby-cluster.ts';
 import { encodeNoOp } from '../core/adoption.ts';
 import { type Destination, findDataBlockers, type Source } from '../core/adoption-guards.ts';
 import { encodeName } from '../core/claim.ts';

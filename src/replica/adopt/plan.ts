@@ -28,7 +28,11 @@ import {
   requireDistinctIdSuffixes,
   type StandbyCluster,
 } from '../member-lists/standby-cluster.ts';
-import { findSeedingProblem, requireCompatibleVersions, versionsOf } from '../member-lists/versions.ts';
+import {
+  findSeedingProblem,
+  requireCompatibleVersions,
+  versionsOf,
+} from '../member-lists/versions.ts';
 import {
   type Destination,
   EMPTY_REVISION,

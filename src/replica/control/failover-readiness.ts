@@ -1,13 +1,13 @@
-import { SyncerError } from '../../base/errors/errors.ts';
+import { SyncerError, toOperationError } from '../../base/errors/errors.ts';
 import { mostSettled } from '../../base/util/most-settled.ts';
+import type { ModeContext } from '../../server/mode.ts';
+import { Poll } from '../../server/status/probes/poll.ts';
 import {
   blockedBy,
   CAN_FAIL_OVER,
   type FailoverStatus,
   undecided,
 } from '../../status/failover-status.ts';
-import type { ModeContext } from '../../server/mode.ts';
-import { Poll } from '../../server/status/probes/poll.ts';
 import { requireRoomForRecords } from '../../storage/data-dir/write-check.ts';
 import { askPeers } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
@@ -15,7 +15,6 @@ import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/pe
 import { describeFailoverBlocker } from '../promote/failover-blocker.ts';
 import { collectResults } from '../standby-only/survey.ts';
 import type { Controller } from './controller.ts';
-import { PlanCache } from './plan-cache.ts';
 import type { UndoReadiness } from './undo-readiness.ts';
 import type { UndoRequests } from './undo-requests.ts';
 import { answerWithoutSession } from './without-session.ts';
@@ -124,5 +123,35 @@ export class FailoverReadiness {
       )
       .sort()
       .join();
+  }
+}
+
+const READY_MS = 60_000;
+const REFUSED_MS = 15_000;
+
+/** Keeps the outcome of a plan, which opens connections and logs in, while its inputs look the same. */
+export class PlanCache {
+  readonly #plan: () => Promise<unknown>;
+  #last:
+    | { readonly inputs: string; readonly refusal: SyncerError | undefined; readonly dueMs: number }
+    | undefined;
+
+  constructor(plan: () => Promise<unknown>) {
+    this.#plan = plan;
+  }
+
+  /** @param inputs those that are cheap to read. The outcome expires because of the others. */
+  async refusalFor(inputs: string, nowMs: number): Promise<SyncerError | undefined> {
+    if (this.#last?.inputs === inputs && nowMs < this.#last.dueMs) return this.#last.refusal;
+    const refusal = await this.#plan().then(
+      () => undefined,
+      error => toOperationError(error),
+    );
+    this.#last = { inputs, refusal, dueMs: nowMs + (refusal ? REFUSED_MS : READY_MS) };
+    return refusal;
+  }
+
+  clear(): void {
+    this.#last = undefined;
   }
 }

@@ -11,7 +11,11 @@ import type { LearnerMembership } from '../../learner/membership/learner-member.
 import type { ModeContext } from '../../server/mode.ts';
 import type { ClusterIds } from '../../server/same-clusters.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
-import { activeAmong, type InstanceInfo, preferredForFailover } from '../member-lists/instance-info.ts';
+import {
+  activeAmong,
+  type InstanceInfo,
+  preferredForFailover,
+} from '../member-lists/instance-info.ts';
 import { firstOwnMember, isOwn, ledBy, otherMembers } from '../member-lists/own-members.ts';
 import { isBeingPromoted, isUnmarked, requireNoPromotion } from '../member-lists/promotion-mark.ts';
 import { requireMajority, type StandbyCluster } from '../member-lists/standby-cluster.ts';

@@ -1,29 +1,28 @@
-import { hasKubernetesKeys } from '../../client-apps/kubernetes.ts';
 import { errorText, SyncerError, toOperationError } from '../../base/errors/errors.ts';
 import { startTask } from '../../base/tasks.ts';
 import { required } from '../../base/util/required.ts';
+import { hasKubernetesKeys } from '../../client-apps/kubernetes.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
+import { loadRewrites } from '../../old-source/watchers/rewrites.ts';
 import { kubernetesRefusal } from '../../promotion/skip-compaction.ts';
 import { readSourceRevision, warnOfLead } from '../../promotion/source-revision.ts';
 import { SOURCE_TIMEOUT_MS } from '../../promotion/source-wait.ts';
 import { refuseOtherId } from '../../promotion/standby-id.ts';
 import type { PromotionRequest } from '../../promotion/types.ts';
 import { realPromotionError, type UndoPlan } from '../../promotion/undo.ts';
-import type { UndoStatus } from '../../status/rehearsal-status.ts';
-import { loadRewrites } from '../../old-source/watchers/rewrites.ts';
 import type { ModeContext } from '../../server/mode.ts';
+import type { UndoApi } from '../../server/operations/api.ts';
 import { OUTDATED_ACTION } from '../../server/status/verdict/outdated-verdict.ts';
+import type { UndoStatus } from '../../status/rehearsal-status.ts';
 import { requireRoomForRecords } from '../../storage/data-dir/write-check.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { openStandbyClient } from '../observe/standby-client.ts';
 import { readEndReason } from '../records/end-markers.ts';
-import { endReasonOf, type PromotionToUndo } from '../records/undo-record.ts';
+import { changed, endReasonOf, type PromotionToUndo } from '../records/undo-record.ts';
 import { readPromotion } from '../rehearsal/ended-promotion.ts';
 import { guardUndo, undoTargetOf } from '../rehearsal/evidence.ts';
 import { type CheckedUndo, planUndo, warnOfRestarts } from '../rehearsal/plan.ts';
-import type { UndoApi } from '../../server/operations/api.ts';
 import { warnOfTestClients } from '../rehearsal/test-clients.ts';
-import { confirmCleanup } from './confirm-cleanup.ts';
 import type { Controller } from './controller.ts';
 import type { WaitingPromotion } from './waiting-promotion.ts';
 
@@ -260,4 +259,22 @@ export class UndoRequests implements UndoApi {
 
 function refused(reason: string, isFailover = false): SyncerError {
   return new SyncerError(isFailover ? 'PROMOTE_INCONSISTENT' : 'ADOPTION_REFUSED', reason);
+}
+
+/** Ends the hold on the standby's writes (../requests/write-hold.ts). Returns false if there is none. */
+async function confirmCleanup(controller: Controller): Promise<boolean> {
+  const { records, direction } = controller;
+  controller.admit('confirm-cleanup');
+  if (direction?.role === 'promoted') return false;
+  const hold = direction?.opened?.session.hold;
+  if (hold === undefined) {
+    const text = 'this instance does not lead the standby: repeat the command once one replicates';
+    throw new SyncerError('STANDBY_UNREACHABLE', text);
+  }
+  if (!hold.isActive) return false;
+  await records.changeUndo(record => {
+    controller.admit('confirm-cleanup');
+    return changed(record, { confirmedMarks: hold.marks });
+  });
+  return true;
 }

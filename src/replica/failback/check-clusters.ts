@@ -1,7 +1,11 @@
 import { sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
-import { findSeedingProblem, requireCompatibleVersions, versionsOf } from '../member-lists/versions.ts';
+import {
+  findSeedingProblem,
+  requireCompatibleVersions,
+  versionsOf,
+} from '../member-lists/versions.ts';
 import {
   assessMembers,
   assessQuota,

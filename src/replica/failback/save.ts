@@ -6,17 +6,16 @@ import { sourceCluster } from '../../clusters/cluster.ts';
 import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
-import type { SavedData } from '../../status/switchover-status.ts';
 import { type DatabaseSize, DatabaseSizes } from '../../download/database-sizes.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { forkAt, saveOldSource } from '../../old-source/save.ts';
-import type { FencedMember } from '../virtual-members/running-cluster.ts';
+import type { SavedData } from '../../status/switchover-status.ts';
 import type { ClientPort } from '../peer/client-ports.ts';
-import { readPromotionFacts } from '../records/promotion-facts.ts';
+import { type PromotionFacts, readPromotionFacts } from '../records/promotion-facts.ts';
 import type { PlannedCluster } from '../records/switchover-record.ts';
 import { deletePromotionKey } from '../standby-only/promotion-key.ts';
+import type { FencedMember } from '../virtual-members/running-cluster.ts';
 import { correctWatchers } from './correct-watchers.ts';
-import { findFork } from './fork.ts';
 import { nextLearnerProblem } from './next-learner.ts';
 import { readPromoted, seedingProblems } from './promoted.ts';
 import { saveV2Keys, V2_KEYS_FILE } from './v2-keys.ts';
@@ -89,4 +88,37 @@ async function sizesOf(
 ): Promise<readonly DatabaseSize[]> {
   const sizes = await DatabaseSizes.open(context);
   return await sizes.read(real).finally(() => sizes.close());
+}
+
+/** Where the histories of the old source and the promoted cluster part. */
+interface Fork {
+  /** The old source's later changes are saved. */
+  readonly commonRevision: number;
+  /** The promoted cluster's later writes are its clients'. */
+  readonly primaryRevision: number;
+  /** The promoted cluster's last revision before its clients could write, or an earlier one. */
+  readonly openRevision: number;
+}
+
+/**
+ * A data directory that has missed the end of a rehearsal still has that rehearsal's revisions. Writes
+ * that were replicated afterwards would then count as lost, so the primary record corrects them.
+ *
+ * @param planned the failback's common revision, which the operator may have given
+ * @param recorded the one in the promoted cluster's primary record
+ */
+export function findFork(planned: number, facts: PromotionFacts, recorded = 0): Fork {
+  const { commonRevision: stored = 0, uncommittedEntries = 0 } = facts;
+  const proven = recorded - uncommittedEntries;
+  const areFactsCurrent = Math.max(planned, proven) <= stored;
+  const openRevision = areFactsCurrent ? (facts.openRevision ?? stored) : Math.max(planned, proven);
+  const at = (commonRevision: number, primaryRevision = commonRevision): Fork => ({
+    commonRevision,
+    primaryRevision,
+    openRevision,
+  });
+  // Whatever the old source has shared, it ends where replication did.
+  if (planned === 0) return at(0, Math.max(stored, recorded));
+  if (planned !== facts.commonRevision) return at(planned);
+  return proven > planned ? at(proven) : at(planned, openRevision);
 }

@@ -14,10 +14,7 @@ import {
   type SkipOptions,
   type SkipPlan,
 } from '../../promotion/skip-plan.ts';
-import {
-  type SourceRevision,
-  trackSourceRevision,
-} from '../../promotion/source-revision.ts';
+import { type SourceRevision, trackSourceRevision } from '../../promotion/source-revision.ts';
 import { hasRecentAttempt } from '../../status/cleanup-status.ts';
 import type { ClientStreams } from '../../download/database-sizes.ts';
 import type { AlarmName } from '../../etcd/alarms.ts';

@@ -1,13 +1,15 @@
 import { link } from 'node:fs/promises';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Position } from '../../base/model/position.ts';
+import { digestOf, readKeysAt } from '../../clusters/majority/key-reads.ts';
+import { newestWrites, readsOf } from '../../clusters/majority/newest-keys.ts';
+import { type Answer, failedRead, no, noEvidence, YES } from '../../clusters/overwrite/answer.ts';
 import type { RunContext } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isComputed, isExactBase } from '../../history/replay/carried.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { fetchBase } from './base-route.ts';
-import { matchesSource } from './check-base.ts';
 
 /* Where an instance finds a base during a rehearsal, without a download from the source. */
 
@@ -57,4 +59,29 @@ export function fromOwner(
       return 'soon';
     }
   };
+}
+
+/**
+ * Compares the last writes of a base that the history has computed with the source. An entry that was
+ * wrongly accepted or refused has shifted their revisions. Never rejects.
+ */
+export async function matchesSource(
+  base: SnapshotFile,
+  source: Pick<EtcdClient, 'readRanges'>,
+): Promise<Answer> {
+  const { revision } = base.meta;
+  try {
+    const rows = await newestWrites(base);
+    if (rows.length === 0) return noEvidence('the base has no write after its compaction');
+    const answer = await readKeysAt(source, rows.flatMap(readsOf), 0);
+    if (answer === 'compacted') return noEvidence(`the primary has compacted revision ${revision}`);
+    if (answer === 'future') return no(`the primary has not reached its revision ${revision}`);
+    const isSame = rows.every((row, i) => {
+      const [, read] = readsOf(row);
+      return answer.digests[2 * i + 1] === digestOf(read, row.record ? 1 : 0, row.record);
+    });
+    return isSame ? YES : no(`it differs from the primary at revision ${revision}`);
+  } catch (error) {
+    return failedRead(errorText(error));
+  }
 }

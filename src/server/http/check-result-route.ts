@@ -1,10 +1,6 @@
 import * as z from 'zod';
 import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
-import {
-  CHECK_RESULT,
-  CHECK_RESULT_PATH,
-  type CheckResult,
-} from '../../status/check-result.ts';
+import { CHECK_RESULT, CHECK_RESULT_PATH, type CheckResult } from '../../status/check-result.ts';
 import type { Route } from './routes.ts';
 
 const MAX_BYTES = 4_096;

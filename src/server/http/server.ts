@@ -1,17 +1,17 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, isIP } from 'node:net';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { WarningThrottle } from '../../base/errors/warning-throttle.ts';
 import { Connections } from '../../base/http/connections.ts';
 import { SERVER_OPTIONS } from '../../base/http/limits.ts';
-import { RequestError, replyError } from '../../base/http/reply.ts';
+import { replyError, RequestError } from '../../base/http/reply.ts';
 import { pathOf, serveRequests } from '../../base/http/requests.ts';
 import type { Logger } from '../../base/logger.ts';
 import { remoteAddressOf } from '../../base/net/addresses.ts';
 import { listenOn } from '../../base/net/listen.ts';
-import { type TlsErrorHandler, TlsSource } from '../../base/tls/tls.ts';
 import { createHttpsServer } from '../../base/tls/tls-context.ts';
 import type { TlsFiles } from '../../base/tls/tls-files.ts';
+import { type TlsErrorHandler, TlsSource } from '../../base/tls/tls.ts';
 import { LOOPBACK } from '../../base/util/loopback.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import {
@@ -21,7 +21,6 @@ import {
   readToken,
 } from './admin-auth.ts';
 import { openAdminSocket } from './admin-socket.ts';
-import { isForeignHost } from './host-header.ts';
 import { type Caller, type Route, RouteTable } from './routes.ts';
 
 export interface HttpOptions {
@@ -213,4 +212,23 @@ export class HttpServer {
     if (this.#refusals.shouldWarn(`${address} ${code}`)) this.#logger.warn(fields, text);
     else this.#logger.debug(fields, text);
   }
+}
+
+/**
+ * True if a Host header has a name that is not this server's. The owner of a web page can point its
+ * name at 127.0.0.1 (DNS rebinding), and a browser then lets the page read a loopback port. An IP
+ * address or `localhost` cannot be used in that way.
+ *
+ * @param ownUrls those under which the server is configured to be reached
+ */
+export function isForeignHost(header: string | undefined, ownUrls: readonly string[]): boolean {
+  if (header === undefined) return false;
+  const name = hostnameOf(`http://${header}`);
+  if (name === undefined) return true;
+  const isAddress = isIP(name.replace(/^\[|\]$/g, '')) !== 0;
+  return !(isAddress || name === 'localhost' || ownUrls.some(url => hostnameOf(url) === name));
+}
+
+function hostnameOf(url: string): string | undefined {
+  return URL.parse(url)?.hostname;
 }

@@ -6,11 +6,7 @@ import { type DifferingMember, withoutDiffering } from '../../clusters/differing
 import { type NotServing, warnOfNotServing } from '../../clusters/serving.ts';
 import type { Phase } from '../../status/phase.ts';
 import { StepRunner } from './step-runner.ts';
-import {
-  differingMemberIssue,
-  issueOf,
-  type PromotionIssue,
-} from '../../promotion/issues.ts';
+import { differingMemberIssue, issueOf, type PromotionIssue } from '../../promotion/issues.ts';
 import { afterLoss, warnOfCompaction } from '../../promotion/lost-writes.ts';
 import { failoverWith } from '../../promotion/options.ts';
 import { StepMeter } from '../../promotion/step-meter.ts';

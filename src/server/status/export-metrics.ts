@@ -4,10 +4,7 @@ import { COMMIT, VERSION } from '../../base/version.ts';
 import { modeFacts } from '../../config/mode-facts.ts';
 import type { HaStatus } from '../../status/ha-status.ts';
 import { ROLES } from '../../status/ha-status.ts';
-import {
-  OLD_SOURCE_STATES,
-  type OldSourceStatus,
-} from '../../status/old-source-status.ts';
+import { OLD_SOURCE_STATES, type OldSourceStatus } from '../../status/old-source-status.ts';
 import { PHASES } from '../../status/phase.ts';
 import type { SwitchoverStatus } from '../../status/switchover-status.ts';
 import { hasLag, POSITIONS } from './figures.ts';

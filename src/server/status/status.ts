@@ -20,11 +20,7 @@ import type { PrimaryStatus } from '../../status/primary-status.ts';
 import type { RehearsalStatus, UndoStatus } from '../../status/rehearsal-status.ts';
 import type { SaveStatus } from '../../status/save-status.ts';
 import type { SkipStatus } from '../../status/skip-status.ts';
-import type {
-  ServingSource,
-  SourceSections,
-  SourceStatus,
-} from '../../status/source-status.ts';
+import type { ServingSource, SourceSections, SourceStatus } from '../../status/source-status.ts';
 import type { FailbackStatus, SwitchoverStatus } from '../../status/switchover-status.ts';
 import type { HistoryStatus } from '../../history/record/status.ts';
 import type { Throughput } from './history.ts';

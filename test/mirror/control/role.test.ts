@@ -2,7 +2,13 @@ import { describe, expect, test } from 'vitest';
 import type { ErrorCode } from '../../../src/base/errors/error-codes.ts';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { type AdmissionFacts, admit } from '../../../src/mirror/control/admission.ts';
-import { type Facts, isActive, nextRole, phaseOf, type Role } from '../../../src/mirror/control/role.ts';
+import {
+  type Facts,
+  isActive,
+  nextRole,
+  phaseOf,
+  type Role,
+} from '../../../src/mirror/control/role.ts';
 import { DISK_FULL, FACTS } from '../role-facts.ts';
 
 type Name = Role['name'];

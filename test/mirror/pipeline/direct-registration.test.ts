@@ -3,7 +3,7 @@ import type { ByteString } from '../../../src/base/model/bytes.ts';
 import type { StateReader } from '../../../src/base/model/changes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
-import { findDirectRegistration } from '../../../src/mirror/pipeline/direct-registration.ts';
+import { findDirectRegistration } from '../../../src/mirror/pipeline/standby-compactor.ts';
 
 const SESSION = 7n;
 const CHECKPOINT_REVISION = 5;

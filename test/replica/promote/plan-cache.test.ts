@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
-import { PlanCache } from '../../../src/replica/control/plan-cache.ts';
+import { PlanCache } from '../../../src/replica/control/failover-readiness.ts';
 
 test('a plan is repeated once a minute while its inputs stay the same', async () => {
   const plan = vi.fn(async () => undefined);

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { ANONYMOUS } from '../../../src/etcd/client/auth-token.ts';
 import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
-import { matchesSource } from '../../../src/replica/rehearsal/check-base.ts';
+import { matchesSource } from '../../../src/replica/rehearsal/base-suppliers.ts';
 import { SnapshotFile } from '../../../src/storage/snapshot/snapshot-file.ts';
 import { binariesFor } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';

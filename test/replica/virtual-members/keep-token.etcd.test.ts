@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { pino } from 'pino';
 import { expect, test } from 'vitest';
 import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
-import { keepToken } from '../../../src/replica/virtual-members/keep-token.ts';
+import { keepToken } from '../../../src/replica/virtual-members/member-clients.ts';
 import { binariesFor } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 

@@ -3,11 +3,7 @@ import type { Applied } from '../../../base/model/changes.ts';
 import type { Position } from '../../../base/model/position.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
 import { isExposure } from '../../../status/access-status.ts';
-import type {
-  Backlog,
-  SourceProgress,
-  SourceStats,
-} from '../../../status/source-stats.ts';
+import type { Backlog, SourceProgress, SourceStats } from '../../../status/source-stats.ts';
 import {
   type SourceSections,
   type SourceStatus,

@@ -6,11 +6,7 @@ import { ownsAllKeys } from '../../../checkpoint/scope.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
 import type { RunContext } from '../../../config/context.ts';
 import { keyFilterOf } from '../../../config/key-filter.ts';
-import type {
-  Backlog,
-  SourceProgress,
-  SourceStats,
-} from '../../../status/source-stats.ts';
+import type { Backlog, SourceProgress, SourceStats } from '../../../status/source-stats.ts';
 import {
   type SourceSections,
   type SourceStatus,

@@ -1,8 +1,5 @@
 import { formatTime } from '../../../base/util/units.ts';
-import type {
-  SwitchoverAttempt,
-  SwitchoverStatus,
-} from '../../../status/switchover-status.ts';
+import type { SwitchoverAttempt, SwitchoverStatus } from '../../../status/switchover-status.ts';
 
 /** The steps of a switchover that has no outcome yet. */
 export const SWITCHOVER_STEPS = {

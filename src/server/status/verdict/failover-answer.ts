@@ -1,11 +1,7 @@
 import { findOptionBlockers } from '../../../promotion/option-blockers.ts';
 import { failoverWith } from '../../../promotion/options.ts';
 import { unseenMargin } from '../../../promotion/unseen-revisions.ts';
-import {
-  blockedBy,
-  type FailoverStatus,
-  undecided,
-} from '../../../status/failover-status.ts';
+import { blockedBy, type FailoverStatus, undecided } from '../../../status/failover-status.ts';
 import { situationOf } from '../situation.ts';
 import type { Status } from '../status.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { type Entry, EntryType } from '../../../../src/etcd/wire/types.ts';
-import { ReadAhead } from '../../../../src/mirror/sources/raft/entries/read-ahead.ts';
+import { ReadAhead } from '../../../../src/mirror/sources/raft/entries/raft-entries.ts';
 
 function entry(index: number): Entry {
   return { index, term: 1, type: EntryType.Normal, data: new Uint8Array() };

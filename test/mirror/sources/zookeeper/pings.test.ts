@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import { Heartbeat } from '../../../../src/mirror/sources/zookeeper/heartbeat.ts';
 import { PingProgress } from '../../../../src/mirror/sources/zookeeper/ping-progress.ts';
+import { Heartbeat } from '../../../../src/mirror/sources/zookeeper/quorum-port.ts';
 import { useFakeClock } from '../../../kit/clock.ts';
 
 const EPOCH = 2 ** 32;
