@@ -79,7 +79,8 @@ const WITHOUT_SERVERS = {
   maxWorkers: availableParallelism() + 1,
   // Generous, because the machine may be busy with other work.
   testTimeout: 60_000,
-  hookTimeout: 60_000,
+  // The simulation's hooks bundle the program.
+  hookTimeout: 300_000,
   expect: EXPECT,
 };
 
