@@ -16,16 +16,22 @@ const AAAA_WAIT_MS = 50;
 export type Answer = { readonly kind: 'found'; readonly addresses: readonly string[] } | Failure;
 
 export interface Failure {
-  /** `absent`: the name has no address. `failed`: whether it has one is unknown. */
-  readonly kind: 'absent' | 'failed';
+  /**
+   * - `absent`: the name does not exist.
+   * - `empty`: the response has no address. Node.js reports a referral to other servers in the same
+   *   way, so this does not prove that the name has none.
+   * - `failed`: no server has given an answer.
+   */
+  readonly kind: 'absent' | 'empty' | 'failed';
   readonly reason: string;
 }
 
 const SILENT: Failure = { kind: 'failed', reason: 'does not respond' };
+const UNKNOWN_NAME: Failure = { kind: 'absent', reason: 'does not know the name' };
 /** By Node.js's error code. Each reason continues the sentence "The server…". */
 const FAILURES: Readonly<Record<string, Failure>> = {
-  ENOTFOUND: { kind: 'absent', reason: 'does not know the name' },
-  ENODATA: { kind: 'absent', reason: 'has no address for the name' },
+  ENOTFOUND: UNKNOWN_NAME,
+  ENODATA: { kind: 'empty', reason: 'has no address for the name' },
   EBADNAME: { kind: 'absent', reason: 'cannot be asked for an invalid name' },
   ESERVFAIL: { kind: 'failed', reason: 'responded with SERVFAIL' },
   EREFUSED: { kind: 'failed', reason: 'responded with REFUSED' },
@@ -54,15 +60,14 @@ interface Search {
  */
 export async function search({ names, servers, port, signal }: Search): Promise<Answer> {
   const failures = new Map<string, Failure>();
-  const hasFailed = (): boolean => failures.values().some(({ kind }) => kind === 'failed');
   const addressesOf = async (name: string, timeoutMs: number): Promise<readonly string[]> => {
     for (const server of servers) {
       if (signal.aborted) break;
       const endpoint = `${isIPv6(server) ? `[${server}]` : server}:${port}`;
       const answer = await ask(endpoint, name, withTimeout(signal, timeoutMs));
       if (answer.kind === 'found') return answer.addresses;
-      if (failures.get(server)?.kind !== 'failed') failures.set(server, answer);
-      if (answer.kind === 'absent') break;
+      failures.set(server, leastCertain([failures.get(server) ?? answer, answer]));
+      if (answer.kind !== 'failed') break;
     }
     return [];
   };
@@ -73,10 +78,10 @@ export async function search({ names, servers, port, signal }: Search): Promise<
       const addresses = await lookup;
       if (addresses.length > 0) return { kind: 'found', addresses };
     }
-    if (signal.aborted || !hasFailed()) break;
+    if (signal.aborted || leastCertain([...failures.values()]).kind !== 'failed') break;
   }
   const reasons = [...failures].map(([server, { reason }]) => `name server ${server} ${reason}`);
-  const kind = signal.aborted || hasFailed() ? 'failed' : 'absent';
+  const kind = signal.aborted ? 'failed' : leastCertain([...failures.values()]).kind;
   return { kind, reason: reasons.join('; ') || 'it was cancelled' };
 }
 
@@ -100,10 +105,15 @@ async function ask(server: string, name: string, deadline: AbortSignal): Promise
     const failures = results.flatMap(each =>
       each.status === 'rejected' ? [failureOf(each.reason)] : [],
     );
-    return failures.find(({ kind }) => kind === 'failed') ?? failures[0] ?? SILENT;
+    return failures.length > 0 ? leastCertain(failures) : SILENT;
   } catch (error) {
     return failureOf(error);
   }
+}
+
+function leastCertain(failures: readonly Failure[]): Failure {
+  const first = (kind: Failure['kind']) => failures.find(each => each.kind === kind);
+  return first('failed') ?? first('empty') ?? first('absent') ?? UNKNOWN_NAME;
 }
 
 function failureOf(error: unknown): Failure {

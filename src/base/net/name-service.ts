@@ -63,7 +63,7 @@ export class NameService {
     if (conf.servers.length === 0) return await this.#askSystem(host, signal);
     const names = searchList(host, conf);
     const answer = await search({ names, servers: conf.servers, port, signal });
-    if (answer.kind !== 'absent') return answer;
+    if (answer.kind === 'found' || answer.kind === 'failed') return answer;
     // nsswitch.conf may name further sources, such as mDNS. The first server has just responded, so
     // getaddrinfo will not wait for it.
     const other = await this.#askSystem(host, signal);

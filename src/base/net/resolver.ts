@@ -75,9 +75,9 @@ export class Resolver {
     const name = this.#use(bare);
     await name.update();
     if (name.addresses.length > 0) return name.addresses;
-    const { kind, reason = NO_RESPONSE } = name.failure ?? {};
+    const { kind = 'failed', reason = NO_RESPONSE } = name.failure ?? {};
     const error = new Error(`the DNS look-up of ${bare} failed: ${reason}`);
-    throw Object.assign(error, { code: kind === 'absent' ? 'ENOTFOUND' : 'EAI_AGAIN' });
+    throw Object.assign(error, { code: kind === 'failed' ? 'EAI_AGAIN' : 'ENOTFOUND' });
   }
 
   /**

@@ -109,6 +109,17 @@ test('a dead search domain costs one second', async () => {
   expect(await outcome).toBe(PRIVATE);
 });
 
+test.each([
+  ['NODATA', { b: [PRIVATE] }],
+  ['NXDOMAIN', {}],
+])('after %s in one search domain, the known addresses are %j', async (response, known) => {
+  const { resolver } = await setUp([{ 'b.x': response }], { conf: 'search x y' });
+  resolver.restoreFrom(async () => ({ b: [PRIVATE] }));
+  await outcomeOf(resolver, 'b');
+  expect(resolver.problems).toHaveLength(1);
+  expect(resolver.known).toEqual(known);
+});
+
 describe('if only a public server responds at once', () => {
   /** Returns once the private server has been asked a second time. */
   async function setUpSecondRound(response: string) {
