@@ -7,6 +7,7 @@ import type { Config } from '../../config/options.ts';
 import { usesStoredOptions } from '../../config/stored-options.ts';
 import type { Status } from '../../server/status/status.ts';
 import { activeSwitchover } from '../../server/status/text/switchover-text.ts';
+import { lacksAccess } from '../../storage/data-dir/stored-direction.ts';
 import { modeOf } from '../modes.ts';
 import { inCurrentDirection } from './direction.ts';
 
@@ -30,7 +31,7 @@ export async function verifyService(
   const { config } = context;
   const isChosenByDataDir =
     given.has('dataDir') && !given.has('httpListen') && config.httpUrl === undefined;
-  if (isChosenByDataDir) await requireSameSource(config, url, status);
+  if (isChosenByDataDir) await requireSameSource(config, url, usesSocket, status);
   // The process behind the socket has stored these options. A port may be another pair's by now.
   if (usesSocket && usesStoredOptions(config)) return;
   // That process looks for its standby at these endpoints, and says so if another cluster is there.
@@ -46,16 +47,20 @@ export async function verifyService(
 async function requireSameSource(
   config: Config,
   url: string,
+  usesSocket: boolean,
   { source, switchover }: Status,
 ): Promise<void> {
-  // A user who cannot read the directory is relying on the port and a token, so the check is
-  // skipped.
   const expectedId = await inCurrentDirection({
     config,
     logger: createLogger({ level: 'silent', format: 'json' }),
   })
     .then(async ({ dataDir }) => (await dataDir.clusterId())?.toString(16))
-    .catch(() => undefined);
+    .catch((cause: unknown) => {
+      // The socket is the directory's own. A user who may not read that relies on the port and a token.
+      if (usesSocket || lacksAccess(cause)) return undefined;
+      const text = `the etcd-syncer at ${url} is not known to serve this pair (${errorText(cause)}). If it does, pass that address as --http-url`;
+      throw new SyncerError('CONFIG_INVALID', text, {}, { cause });
+    });
   if (expectedId === undefined || [expectedId, '0'].includes(source.cluster_id)) return;
   if (activeSwitchover(switchover)?.from === expectedId) return;
   const text = `the etcd-syncer at ${url} replicates cluster ${source.cluster_id}, but ${config.dataDir} belongs to cluster ${expectedId}: pass the --http-listen of the process that used this directory`;

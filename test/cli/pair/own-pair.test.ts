@@ -6,13 +6,17 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Command } from 'commander';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { createLogger } from '../../../src/base/logger.ts';
 import { addOptions } from '../../../src/cli/options/command-options.ts';
+import { verifyService } from '../../../src/cli/pair/verify-service.ts';
 import { findRunning } from '../../../src/cli/terminal/command-io.ts';
+import { contextOf } from '../../../src/config/context.ts';
 import { loadConfig } from '../../../src/config/load.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import { checkpointPrefixHash } from '../../../src/server/status/prefix-hash.ts';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
+import { FOLLOWING } from '../../server/status/example-status.ts';
 import { fakeMember } from '../../check/fake-member.ts';
 
 /* The pair that has run replicates cluster a to cluster b. Each test has a second file. */
@@ -160,3 +164,20 @@ describe('an HTTP port that two files name', () => {
     expect(await isReached(write(two, 'a', 'b'))).toBe(false);
   });
 });
+
+test.each(['direction.json', 'identity.json'])(
+  'with a damaged %s, only the admin socket or an address selects the service',
+  async name => {
+    const { dataDir, cluster } = await setUp();
+    writeFileSync(join(dataDir.path, name), '{');
+    const flags = { dataDir: dataDir.path, sourceEndpoints: cluster('a').endpoints };
+    const logger = createLogger({ level: 'silent', format: 'json' });
+    const verify = (usesSocket: boolean, httpUrl?: string): Promise<void> => {
+      const context = contextOf(loadConfig({ ...flags, httpUrl }, {}), logger);
+      return verifyService(context, new Set(['dataDir']), { url: 'URL', usesSocket }, FOLLOWING);
+    };
+    await expect(verify(false)).rejects.toThrow('is not known to serve this pair');
+    await expect(verify(true)).resolves.toBeUndefined();
+    await expect(verify(false, 'http://127.0.0.1:1')).resolves.toBeUndefined();
+  },
+);
