@@ -2,9 +2,11 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import * as z from 'zod';
 import { SyncerError } from '../../src/base/errors/errors.ts';
-import { replyJson } from '../../src/base/http/reply.ts';
+import { queryOf, RequestError, readJson, replyJson } from '../../src/base/http/reply.ts';
 import { createLogger } from '../../src/base/logger.ts';
+import { beginUndo } from '../../src/cli/promote/undo.ts';
 import { openOperationServer } from '../../src/cli/service/operation-server.ts';
 import { contextOf } from '../../src/config/context.ts';
 import { loadConfig } from '../../src/config/load.ts';
@@ -12,7 +14,7 @@ import { loadConfig } from '../../src/config/load.ts';
 import '../../src/mirror/mirror-mode.ts';
 import '../../src/mirror/sources/sources.ts';
 import '../../src/replica/replica-mode.ts';
-import { httpOptionsOf } from '../../src/server/admin-client.ts';
+import { httpOptionsOf, openRemote } from '../../src/server/admin-client.ts';
 import { HttpServer } from '../../src/server/http/server.ts';
 import type { Offers } from '../../src/server/operations/api.ts';
 import { operationEndpoints, routeOf } from '../../src/server/operations/routes.ts';
@@ -99,4 +101,26 @@ test('the service says why it does not offer an operation', async () => {
     code: 'FAILBACK_REFUSED',
     message: expect.stringContaining('there is no way back'),
   });
+});
+
+test('an instance of 0.6.0 is told in the query that an undo may only end a rehearsal', async () => {
+  const config = loadConfig({}, {});
+  const http = new HttpServer({ ...httpOptionsOf(config), listen: '127.0.0.1:0' }, logger);
+  http.add({
+    method: 'POST',
+    path: '/v1/promote/undo',
+    access: 'open',
+    handle: async (request, response) => {
+      const parsed = z.strictObject({ overwrite: z.string() }).safeParse(await readJson(request));
+      if (!parsed.success) throw new RequestError(400, z.prettifyError(parsed.error));
+      replyJson(response, { ...parsed.data, isRehearsal: queryOf(request).has('rehearsal') }, 202);
+    },
+  });
+  await http.listen();
+  onTestFinished(() => http.close());
+  using client = await openRemote(config, logger, `http://127.0.0.1:${http.port}`);
+  for (const rehearsal of [true, false]) {
+    const begun = await beginUndo(client, { standby_cluster_id: 'b', rehearsal });
+    expect(begun).toEqual({ overwrite: 'b', isRehearsal: rehearsal });
+  }
 });

@@ -78,7 +78,9 @@ test("only an operator's commands are forwarded, and only to the active instance
   expect([active.received, other.received]).toEqual([[`Bearer ${TOKEN}`], []]);
 });
 
-test.each(Object.values(UNDO_PATHS))('%s is forwarded', async path => {
+const UNDO_REQUESTS = [...Object.values(UNDO_PATHS), `${UNDO_PATHS.begin}?rehearsal`];
+
+test.each(UNDO_REQUESTS)('%s is forwarded', async path => {
   const active = await startInstance();
   const { forward } = await startInstance({ active: active.url });
   expect(await forward({ path })).toBe(1);

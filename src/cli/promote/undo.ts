@@ -1,4 +1,4 @@
-import { SyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { admitIn, WHILE_PROMOTING } from '../../base/errors/state-table.ts';
 import { pause } from '../../base/util/pause.ts';
 import { realPromotionError, type UndoPlan } from '../../promotion/undo.ts';
@@ -92,17 +92,28 @@ async function undo(command: Command): Promise<UndoResult> {
     throw new SyncerError('CONFIG_INVALID', text);
   }
   await confirm(`Discard what clients have written to cluster ${clusterName(id)}?`, flags);
-  const begun = await postAndWait(server.client, UNDO_PATHS.begin, {
-    overwrite: id,
-    confirmed: plan.unproven,
-    // A failover may have ended the rehearsal while the operator was being asked.
-    rehearsal: plan.rehearsal || undefined,
-  });
-  const { saved, unsaved, warning } = await followUndo(command, begun as UndoStatus);
+  const begun = await beginUndo(server.client, plan);
+  const { saved, unsaved, warning } = await followUndo(command, begun);
   if (saved === undefined && unsaved === undefined)
     throw new SyncerError('INTERRUPTED', 'a failover has ended the rehearsal');
   const pending = plan.diverged ? DIVERGED : await followCatchUp(command);
   return { outcome: 'undone', plan, saved, unsaved, warning, pending };
+}
+
+/** A failover may have ended the rehearsal while the operator was being asked, so the request names it. */
+export async function beginUndo(
+  client: OperationServer['client'],
+  plan: Pick<UndoPlan, 'standby_cluster_id' | 'unproven' | 'rehearsal'>,
+): Promise<UndoStatus> {
+  const body = { overwrite: plan.standby_cluster_id, confirmed: plan.unproven };
+  try {
+    const rehearsal = plan.rehearsal || undefined;
+    return (await postAndWait(client, UNDO_PATHS.begin, { ...body, rehearsal })) as UndoStatus;
+  } catch (error) {
+    // An instance of 0.6.0 rejects that field before it does anything, and takes it in the query.
+    if (!/Unrecognized key.*rehearsal/.test(errorText(error))) throw error;
+    return (await postAndWait(client, `${UNDO_PATHS.begin}?rehearsal`, body)) as UndoStatus;
+  }
 }
 
 /** Returns undefined if the standby is not promoted, as when the command is repeated. */

@@ -21,10 +21,11 @@ const FORWARDED = z.strictObject({
   /** The URL of the instance, as this one's /status names it. */
   to: z.string(),
   method: z.enum(['GET', 'POST']),
+  /** The query is for an active instance of 0.6.0. */
   path: z
     .string()
     .regex(
-      /^\/(status|v1\/(promote|switchover|failback|resync|repair|check-result|auth)(\/[a-z-]+){0,2})$/,
+      /^\/(status|v1\/(promote|switchover|failback|resync|repair|check-result|auth)(\/[a-z-]+){0,2}(\?rehearsal)?)$/,
     ),
   body: z.unknown().optional(),
   timeout_ms: z.number().int().min(1).max(MAX_FORWARDED_MS),
