@@ -23,6 +23,12 @@ import { isWholeCopy, startOfFullComparison } from '../writer/validate-checkpoin
 
 /* Decides from the checkpoints of both clusters whether the old source may be overwritten. Pure. */
 
+/**
+ * `FAILBACK_WRITER` means that the old source still has all its data, and allows an abort. So a save
+ * that is repeated after the overwrite has begun leaves this writer instead.
+ */
+const SAVED_AGAIN_WRITER = 'failback-again';
+
 export interface Clusters {
   readonly old: ClusterCheckpoints;
   readonly promoted: ClusterCheckpoints;
@@ -169,13 +175,15 @@ export function reverseCheckpoint(
   { savedRevision, savedCrc, servesOtherPairs, nowMs }: ReversalFacts,
 ): Checkpoint {
   const earlier = [checkpointBetween(old, promoted), checkpointBetween(promoted, old)];
+  const { writer = FAILBACK_WRITER } = findReversal({ old, promoted }) ?? {};
+  const mayHaveOverwritten = writer !== FAILBACK_WRITER;
   return {
     clusterId: promoted.clusterId,
     index: 0,
     term: 0,
     revision: 1,
     partsDone: 0,
-    writer: FAILBACK_WRITER,
+    writer: mayHaveOverwritten ? SAVED_AGAIN_WRITER : FAILBACK_WRITER,
     stage: { kind: 'seeding', progress: startOfFullComparison(undefined), savedRevision, savedCrc },
     policy: {
       ...INITIAL_POLICY,

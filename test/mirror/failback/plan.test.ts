@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { decodeCheckpoint, encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
+import { stageNameOf } from '../../../src/checkpoint/stage.ts';
 import type { Checkpoint, Promoted } from '../../../src/checkpoint/types.ts';
 import { loadConfig } from '../../../src/config/load.ts';
 import { reverseConfig } from '../../../src/config/reverse.ts';
@@ -130,6 +131,16 @@ test.each([
   ['a later promotion', [from(B, promotedAt(150))], 'done'],
 ])("the old primary with %s shows the failback's progress", (_, atA, expected) => {
   expect(progressOf(clusters(atA, []).old, { promoted_id: B, promoted_ms: 100 })).toBe(expected);
+});
+
+test.each([
+  ['failback', 'failing-back: saved'],
+  ['an instance', 'failing-back: seeding'],
+])('a second save keeps the stage of a checkpoint that %s has written', (writer, stage) => {
+  const facts = { savedRevision: 8, savedCrc: 1, servesOtherPairs: false, nowMs: 1 };
+  const second = reverseCheckpoint(clusters([{ ...REVERSE, writer }], [RECORD]), config, facts);
+  const third = reverseCheckpoint(clusters([second], [RECORD]), config, facts);
+  expect([second, third].map(stageNameOf)).toEqual([stage, stage]);
 });
 
 test("reads format 1 of a failback's record", async () => {
