@@ -3,6 +3,7 @@ import { type ByteString, fromByteString, utf8ToByteString } from '../../base/mo
 import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { FAILBACK_WRITER, seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
+import type { ClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
@@ -19,7 +20,8 @@ export function replacedKey(checkpoint: ByteString): ByteString {
 }
 
 interface Withdrawal {
-  readonly responding: readonly bigint[];
+  /** As they were before the withdrawal. */
+  readonly responding: readonly ClusterCheckpoints[];
   /** Both are absent if no cluster that responds has a permission. */
   readonly oldId?: bigint;
   readonly promotedId?: bigint;
@@ -36,7 +38,7 @@ export async function withdrawPermission(context: Context): Promise<Withdrawal> 
   const at = clusters.findIndex(each => each?.checkpoints.some(isUnseeded));
   const [side, old, promoted] = [SIDES[at], clusters[at], clusters[1 - at]];
   const permission = old?.checkpoints.find(isUnseeded);
-  const responding = clusters.flatMap(each => each?.clusterId ?? []);
+  const responding = clusters.filter(each => each !== undefined);
   if (side === undefined || old === undefined || permission === undefined) return { responding };
   if (!(await restore(await reader.client(side), checkpointKey(prefix, permission.clusterId)))) {
     const names = { 'the old primary': `cluster ${old.clusterId.toString(16)}` };

@@ -86,7 +86,10 @@ export class FailbackRequests implements FailbackApi {
     const { oldId, promotedId, responding } = await withdrawPermission(this.#context);
     const old_id = oldId ?? (isStopped ? stored?.old_id : undefined);
     const promoted_id = promotedId ?? stored?.promoted_id;
-    if (old_id === undefined || promoted_id === undefined || !responding.includes(old_id)) {
+    const old = responding.find(({ clusterId }) => clusterId === old_id);
+    // While this host's failback was stopped or slow, another host may have finished the overwrite.
+    const isOver = oldId === undefined && old && stored && progressOf(old, stored) === 'done';
+    if (old === undefined || promoted_id === undefined || isOver) {
       const where = responding.length < 2 ? 'the cluster that responds' : undefined;
       throw refusalIn(STATES.replicating, 'failback --abort', { 'either cluster': where });
     }
@@ -97,7 +100,8 @@ export class FailbackRequests implements FailbackApi {
       promoted_ms: 0,
       revision: 0,
     } as const;
-    const record = { ...unknown, ...stored, old_id, promoted_id, by_service: this.#isService };
+    const ids = { old_id: old.clusterId, promoted_id };
+    const record = { ...unknown, ...stored, ...ids, by_service: this.#isService };
     await this.#slot.halt();
     await this.#start({ record }, 'rolling-back').done;
   }

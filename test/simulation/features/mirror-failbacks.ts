@@ -293,6 +293,23 @@ feature(
 );
 
 feature(
+  'abort-after-second-save',
+  'a second save does not allow an abort again once the overwrite has begun',
+  ['watch'],
+  [
+    failOver,
+    failBackUntilClaimed,
+    whileKilled(
+      change('a', 'late=a'),
+      succeeds('failback --yes', /Saved \d+ change/),
+      fails('failback --abort', EXIT_REFUSED, 'too late to abort'),
+    ),
+    replicatesFrom('b'),
+    hasChanged('a', { late: undefined }),
+  ],
+);
+
+feature(
   'failback-interrupted',
   'a failback continues in the service after SIGINT, and the next run reports its save',
   ['mirror'],
@@ -391,6 +408,24 @@ for (const moment of ['saving', 'permitted'] as const)
       hasChanged('a', { lost: 'a' }),
     ],
   );
+feature(
+  'abort-with-stale-record',
+  "a killed service's record does not allow an abort after another host has finished the overwrite",
+  ['watch'],
+  [
+    failOverLosing,
+    killAt('permitted', 'service'),
+    whileStopped(async stage => {
+      const other = addMachine(stage);
+      const { ended } = spawn(other, 'run');
+      assert(await stage.world.until(() => !isPermitted(stage), WAIT_MS, 1));
+      await run(serviceOf(stage), 'failback --abort', EXIT_REFUSED, 'FAILBACK_REFUSED');
+      other.crash();
+      await ended;
+    }),
+    replicatesFrom('b'),
+  ],
+);
 feature(
   'failback-aborted-while-saving',
   'an abort stops the save of a killed failback command, which the service has continued',
