@@ -46,6 +46,13 @@ test('a quoted key is not broken, and a suggested command only with backslashes'
   ]);
 });
 
+test('a command never ends in a backslash, whatever the width', () => {
+  const text =
+    'Run `etcd-syncer rehearse --confirm-cleanup --config=/etc/etcd-syncer/pair.yaml`.\n';
+  for (let columns = 24; columns < 80; columns++)
+    expect(printed(text, columns)).not.toMatch(/\\\n *`/);
+});
+
 test('the program wraps its messages if COLUMNS is set, but not its data', () => {
   const run = (COLUMNS: string, ...args: string[]) =>
     spawnSync(process.execPath, [MAIN, ...args], {

@@ -82,7 +82,8 @@ function widthAfter(indent: number, { columns }: Terminal): number {
 
 /** Breaks a word that is longer than a line, after a comma if it has one. */
 function split(word: string, width: number): string[] {
-  if (word.length <= width) return [word];
+  // A closing backtick on a line of its own would leave the command ending in a backslash.
+  if (word.replace(/`[.,]?$/, '').length <= width) return [word];
   const at = word.lastIndexOf(',', width - 1) + 1 || width;
   return [word.slice(0, at), ...split(word.slice(at), width)];
 }
