@@ -85,7 +85,7 @@ function dropFlags(commander: Commander, names: readonly OptionName[]): void {
   commander.configureOutput().writeErr?.(`warning: this command ignores ${flags}\n`);
 }
 
-const KIT_COMMAND = /`etcd-syncer (fence|[^`\n]*--standby-only[^`\n]*)`/g;
+const KIT_COMMAND = /`etcd-syncer (fence|[^`\n]*(--standby-only|--saved=)[^`\n]*)`/g;
 
 function addFoundOptions(commander: Commander): void {
   const flags = { ...commander.opts() };

@@ -526,6 +526,26 @@ feature(
 );
 
 feature(
+  'failback-with-kit',
+  'a failback with a kit names the kit in the command that puts the lost writes back',
+  ['watch'],
+  [
+    quiet,
+    copyKit(),
+    quietly('promote'),
+    put('a', 'lost', '1'),
+    kill('s0'),
+    atHost(
+      ['failback --yes --data-dir=/data', KIT],
+      0,
+      /undo --saved=[^`]+ --config=\S+config\.yaml/,
+    ),
+    startAll,
+    replicatesFrom('b'),
+  ],
+);
+
+feature(
   'kit-of-release-0.5.0',
   'a kit of release 0.5.0, which names only the peer ports of the standby, still fails over',
   ['replica'],
