@@ -27,7 +27,7 @@ async function follow(readService: () => Promise<Status | undefined>): Promise<s
 test.each<[string, (ms: number) => Status['phase'] | undefined, RegExp]>([
   ['downloads for long', () => 'bootstrapping', /^done/],
   ['misses a poll', ms => (ms === 1_000 ? undefined : 'bootstrapping'), /^done/],
-  ['stops', ms => (ms > 1_000 ? undefined : 'bootstrapping'), /no etcd-syncer is running/],
+  ['stops', ms => (ms > 1_000 ? undefined : 'bootstrapping'), /no running etcd-syncer was found/],
   ['cannot join its source', () => 'seating', /has not started/],
 ])("a mirror's failback follows a service that %s", async (_, phaseAt, expected) => {
   useFakeClock();

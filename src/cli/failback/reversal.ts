@@ -85,7 +85,7 @@ async function awaitReplication(
       backlogEnd ??= status.positions.confirmed + status.lag.entries;
       if (status.positions.confirmed >= backlogEnd) return { failback };
     }
-    if (status === undefined) return stalled('no etcd-syncer is running at --http-url');
+    if (status === undefined) return stalled('no running etcd-syncer was found');
     refuseUnsavedWrites(status, performance.now() - startedMs);
     // The service downloads a whole snapshot before its first write to the old source.
     if (hasTurned && isCopying(status)) copyingMs = performance.now();

@@ -61,7 +61,7 @@ export class FailbackRequests implements FailbackApi {
     if (plan.blockers.length > 0) throw refused(plan.blockers.join('; '));
     if (pair.old.clusterId !== overwrite)
       throw refused(
-        `the old primary is cluster ${plan.old_source.cluster_id}, not ${overwrite.toString(16)}`,
+        `the old primary is cluster ${plan.old_source.cluster_id}, not ${overwrite.toString(16)}. Another command may have changed the roles since the plan: see \`etcd-syncer status\``,
       );
     if (isPrepared && !plan.already_prepared)
       throw refused('the old primary has changed since the plan: repeat the command');

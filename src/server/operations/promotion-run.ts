@@ -225,7 +225,7 @@ export class PromotionRun {
   /** Aborts `cancelled`. Returns false if it is too late. */
   cancel(): boolean {
     if (!this.isReversible || this.isFinished) return false;
-    const text = 'the promotion was cancelled before it had changed the standby';
+    const text = 'the promotion was cancelled before it had ended replication';
     this.#cancellation.abort(new SyncerError('PROMOTE_CALLED_OFF', text));
     return true;
   }
