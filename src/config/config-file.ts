@@ -28,6 +28,8 @@ export const DERIVED_FILE_COMMENTS = {
  */
 const REMOVED_OPTIONS: ReadonlyMap<string, string> = new Map([
   ['publish-name', 'delete this line; replication does not need the learner to have a name'],
+  ['replica-name', 'write instance-name instead'],
+  ['replica-url', 'write instance-url instead'],
 ]);
 
 /** Parsing takes hundreds of times a file's size in memory, and a path may name any file by mistake. */

@@ -54,6 +54,7 @@ describe('an option that has been removed', () => {
     expect(() => loadFile('join: true\npublish-name: true')).toThrow(
       /config.yaml:2:15: publish-name has been removed: delete this line/,
     );
+    expect(() => loadFile('replica-url: http://a:9380')).toThrow('write instance-url instead');
   });
 
   test.each(DERIVED_HEADERS)('is ignored in a file that release 0.6.0 derived (%#)', header => {
