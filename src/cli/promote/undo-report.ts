@@ -94,9 +94,10 @@ export function resultText(result: UndoResult, service: Status): string[] {
   }
   const undone = plan?.rehearsal ? 'The rehearsal has ended.' : 'The promotion is undone.';
   const lost = saved?.compacted_revision;
+  const subject = outcome === 'undone' ? 'Saved' : 'The last undo has saved';
   return [
     saved &&
-      `Saved ${formatCountOf(saved.changes, 'change')}: ${join(saved.folder, 'changes.jsonl')}`,
+      `${subject} ${formatCountOf(saved.changes, 'change')}: ${join(saved.folder, 'changes.jsonl')}`,
     saved !== undefined &&
       saved.changes > 0 &&
       plan?.rehearsal === false &&

@@ -80,7 +80,9 @@ async function undo(command: Command): Promise<UndoResult> {
     const pending = flags.dryRun
       ? undefined
       : await followCatchUp(command, status => requireUnpromoted(status, () => readPlan(command)));
-    return { outcome: 'not-promoted', pending };
+    // The service may have finished an undo whose command was interrupted before it named the save.
+    const { saved, unsaved } = server.status.undo ?? {};
+    return { outcome: 'not-promoted', saved, unsaved, pending };
   }
   if (flags.endsOnlyRehearsal && !plan.rehearsal) throw realPromotionError();
   print(flags.json ? process.stderr : process.stdout, planText(plan, service));

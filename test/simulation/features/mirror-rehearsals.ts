@@ -533,6 +533,7 @@ for (const [kind, opening] of Object.entries({ rehearsal: REHEARSE, promotion: '
         undoKilledAt(step),
         untilStatus(({ undo }) => undo?.step === 'completed' && undo.saved?.changes === 1),
         isUndone,
+        succeeds(UNDO_AT_B, /The last undo has saved 1 change: /),
       ]),
       // A service leaves a command's undo to the repeated command, which keeps the first save.
       promoteAndWrite(opening),
