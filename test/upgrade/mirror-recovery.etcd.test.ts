@@ -174,7 +174,7 @@ testFrom(
 );
 
 testFrom(
-  WITH_DIRECTION_AND_NAMES,
+  ['13de396', ...WITH_DIRECTION_AND_NAMES],
   'member names 1: the status names the members of a lost source',
   async release => {
     await using sample = await Sample.restore(`${release}/rehearsing`);
