@@ -3,7 +3,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { RESYNC_PATH, type ResyncReport } from '../../server/operations/api.ts';
 import { addOptions, parseClusterId } from '../options/command-options.ts';
 import { postAndWait } from '../service/long-request.ts';
-import { openOperationServer } from '../service/operation-server.ts';
+import { openOperationServer, withFallback } from '../service/operation-server.ts';
 import { printResult } from '../terminal/command-io.ts';
 
 /*
@@ -47,11 +47,14 @@ export function resyncCommand(parent: Command): void {
       if (options.clusterId !== undefined && options.force !== true)
         throw new SyncerError('CONFIG_INVALID', '--cluster-id needs --force');
       await using server = await openOperationServer(options, 'resync');
-      const report = (await postAndWait(server.client, RESYNC_PATH, {
+      const body = {
         dry_run: options.dryRun,
         force: options.force,
         cluster_id: options.clusterId?.toString(16),
-      })) as ResyncReport;
+      };
+      const report = (await withFallback(server, ({ client }) =>
+        postAndWait(client, RESYNC_PATH, body),
+      )) as ResyncReport;
       printResult(options, report, () => resyncText(report));
     });
 }

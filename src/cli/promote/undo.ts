@@ -8,7 +8,11 @@ import type { Status } from '../../server/status/status.ts';
 import { isCopying, StepPrinter } from '../service/follow.ts';
 import { followAttempt } from '../service/follow-attempt.ts';
 import { postAndWait } from '../service/long-request.ts';
-import { type OperationServer, openOperationServer } from '../service/operation-server.ts';
+import {
+  type OperationServer,
+  openOperationServer,
+  withFallback,
+} from '../service/operation-server.ts';
 import { adviseStart, readService } from '../service/running-service.ts';
 import { clusterName } from '../terminal/cluster-names.ts';
 import { interruptSignal, printResult } from '../terminal/command-io.ts';
@@ -63,7 +67,7 @@ export async function runUndo(flags: Command['flags']): Promise<void> {
   );
   await using server = await openOperationServer(flags, 'undo', signal).catch(adviseStart);
   const service = (await readService(flags)) ?? (server.isInProcess ? undefined : server.status);
-  const undone = await undo({ flags, server, service, signal });
+  const undone = await withFallback(server, used => undo({ flags, server: used, service, signal }));
   const write_hold = service && (await readService(flags))?.replica?.write_hold;
   const result = { ...undone, write_hold };
   printResult(flags, result, () => resultText(result, service ?? server.status));

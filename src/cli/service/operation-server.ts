@@ -25,6 +25,8 @@ export interface OperationServer extends AsyncDisposable {
   readonly status: Status;
   /** True if it runs in the command's process, so that the operation stops with the command. */
   readonly isInProcess: boolean;
+  /** Opens a server in this process. Absent unless that can do the same as this service. */
+  readonly openSubstitute?: () => Promise<OperationServer>;
 }
 
 /**
@@ -37,6 +39,7 @@ export async function openOperationServer(
   flags: Record<string, unknown>,
   operation: OperationName,
   interrupted: AbortSignal = new AbortController().signal,
+  mayUseService = true,
 ): Promise<OperationServer> {
   const config = await completeConfig(configOf(flags));
   const context = contextOf(config, stderrLogger(config));
@@ -57,8 +60,9 @@ export async function openOperationServer(
   try {
     if (!mayRunHere || (!isModeKnown && (await fetchStatus(running)).mode !== config.mode))
       return serve(running, await verifyTarget(running, config, given, context.logger));
-    const status = await findEquivalent(running, operation, context);
-    if (status !== undefined) return serve(running, status);
+    const status = mayUseService ? await findEquivalent(running, operation, context) : undefined;
+    const openSubstitute = () => openOperationServer(flags, operation, interrupted, false);
+    if (status !== undefined) return { ...serve(running, status), openSubstitute };
   } catch (error) {
     const isAbsent = toSyncerError(error).code === 'STATUS_UNREACHABLE';
     if (!(mayRunHere || (isModeKnown && isAbsent))) throw error;
@@ -77,6 +81,23 @@ export async function openOperationServer(
   if (!mayRunHere) throw failure;
   await mode.openForCommand?.();
   return serve(local, await fetchStatus(local));
+}
+
+/**
+ * A service whose primary was restored keeps exiting, which is just when an undo or a resync is
+ * needed. So if the service is lost during `use`, a server in this process repeats the work.
+ */
+export async function withFallback<T>(
+  server: OperationServer,
+  use: (server: OperationServer) => Promise<T>,
+): Promise<T> {
+  try {
+    return await use(server);
+  } catch (error) {
+    if (!server.openSubstitute || toSyncerError(error).code !== 'STATUS_UNREACHABLE') throw error;
+    await using substitute = await server.openSubstitute();
+    return await use(substitute);
+  }
 }
 
 /**
