@@ -68,7 +68,7 @@ describe("host name matching follows Go's rules", () => {
 test('peer and destination connections reject a common name that Node.js would accept', async () => {
   using certs = new CertificateFolder();
   const server = createServer(await authority.issue({ name: 'localhost', hosts: [] }));
-  server.listen(0, '127.0.0.1');
+  server.listen(0, 'localhost');
   onTestFinished(() => void server.close());
   await once(server, 'listening');
   const url = `https://localhost:${(server.address() as AddressInfo).port}`;

@@ -64,6 +64,8 @@ test.each([
     'fake time only with useFakeClock',
     /use(Fake|Real)Timers|spyOn\(\s*(performance|Date)\b|stubGlobal\(\s*'(performance|Date)'/,
   ],
+  // Vitest restores a spy after the file, and would leave the next file a fake timer that never fires.
+  ['with a fake clock do not spy on its timers', /useFakeClock.*spyOn\(\s*globalThis/s],
   // Both give up after a second. They also advance a fake clock at each poll, as does expect.poll.
   ['wait with until, not with vi.waitFor or vi.waitUntil', /\bvi\s*\.wait(For|Until)\b/],
   ['with a fake clock do not use expect.poll', /useFakeClock.*\bexpect\s*\.poll\(/s],

@@ -48,8 +48,9 @@ async function setUp(
   const untilAsked = (index: number, query: string, times = 1): Promise<unknown> =>
     until(() => servers[index]?.asked.filter(each => each === query).length === times, query);
   // An A record starts the wait for the AAAA records.
-  const timers = vi.spyOn(globalThis, 'setTimeout');
-  onTestFinished(() => timers.mockRestore());
+  const timers = vi.fn(setTimeout);
+  // The fake clock puts the real function back when the test ends.
+  Object.assign(globalThis, { setTimeout: Object.assign(timers, setTimeout) });
   const untilFound = (): Promise<unknown> =>
     until(() => timers.mock.calls.some(([, delayMs]) => delayMs === 50), 'an A record');
   return { resolver, servers, getaddrinfo, untilAsked, untilFound };
