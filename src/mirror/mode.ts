@@ -9,8 +9,13 @@ import {
   requireMirrorOptions,
 } from '../config/required.ts';
 import type { ModeDefinition } from '../modes/definition.ts';
+import { lazy } from '../modes/lazy.ts';
+import type { ModeContext } from '../server/mode.ts';
 import { inCurrentDirection } from './failback/reverse-options.ts';
-import type { Source } from './source-api/source.ts';
+import type { MirrorMode } from './mirror-mode.ts';
+import type { DriverOptions, Source } from './source-api/source.ts';
+
+const sharedLearner = () => import('./sources/raft/ha/remove-shared-learner.ts');
 
 /** Mirror mode writes the source's keys to the destination as an ordinary client. */
 export const mirror: ModeDefinition = {
@@ -29,38 +34,29 @@ export const mirror: ModeDefinition = {
     yield* mirrorPreflight({ ...options, config }, await loadSource(config));
   },
 
-  async loadService() {
-    const { MirrorMode } = await import('./mirror-mode.ts');
-    const { sourceOf } = await import('./sources/sources.ts');
-    return context => new MirrorMode(context, sourceOf(context.config));
-  },
-
+  loadService,
   inCurrentDirection: async ({ config }) =>
     config.mode === 'mirror' ? await inCurrentDirection(config) : config,
 
-  async readPair(context, signal) {
-    const { readMirrorPair } = await import('./promote/standby-only/read-pair.ts');
-    return await readMirrorPair(context, signal);
-  },
+  readPair: lazy(() => import('./promote/standby-only/read-pair.ts'), 'readMirrorPair'),
 
   async findStandby(context) {
     const { towardsStandby } = await import('./promote/standby-only/find-standby.ts');
     return await towardsStandby({ ...context, config: await inCurrentDirection(context.config) });
   },
 
-  async checkStandbyAccess(context) {
-    const { checkMirrorStandbyAccess } = await import('./promote/standby-only/access-checks.ts');
-    return await checkMirrorStandbyAccess(context);
-  },
+  checkStandbyAccess: lazy(
+    () => import('./promote/standby-only/access-checks.ts'),
+    'checkMirrorStandbyAccess',
+  ),
 
   promotion: {
     losslessAlternative: 'stop its clients, and run `etcd-syncer promote` instead',
     async loadService(config, request) {
       await requireMirrorConfig(config, process.env);
-      const { MirrorMode } = await import('./mirror-mode.ts');
-      const source = await loadSource(config);
+      const createMode = await loadService();
       return context => {
-        const mode = new MirrorMode(context, source);
+        const mode = createMode(context);
         mode.promoteAtStart(request);
         return mode;
       };
@@ -89,25 +85,10 @@ export const mirror: ModeDefinition = {
     return new PairAccess(context);
   },
 
-  async isRehearsing(config, standby) {
-    const { isStandbyRehearsing } = await import('./pair-state.ts');
-    return await isStandbyRehearsing(config, standby);
-  },
-
-  async findPrimary(config, answers) {
-    const { findPrimary } = await import('./pair-state.ts');
-    return findPrimary(config, answers);
-  },
-
-  async findActiveInstance(context) {
-    const { findActiveInstance } = await import('./sources/raft/ha/remove-shared-learner.ts');
-    return await findActiveInstance(context);
-  },
-
-  async removeSharedLearner(context) {
-    const { removeSharedLearner } = await import('./sources/raft/ha/remove-shared-learner.ts');
-    return await removeSharedLearner(context);
-  },
+  isRehearsing: lazy(() => import('./pair-state.ts'), 'isStandbyRehearsing'),
+  findPrimary: lazy(() => import('./pair-state.ts'), 'findPrimary'),
+  findActiveInstance: lazy(sharedLearner, 'findActiveInstance'),
+  removeSharedLearner: lazy(sharedLearner, 'removeSharedLearner'),
 
   async readStoredState(dataDir) {
     const { STATES } = await import('./guards/state-table.ts');
@@ -134,17 +115,10 @@ export const mirror: ModeDefinition = {
         const { identify } = await loadSource(options.config);
         return new NewStandby({ ...options, identify });
       },
-      async loadService(snapshotOut) {
-        const { MirrorMode } = await import('./mirror-mode.ts');
-        const { sourceOf } = await import('./sources/sources.ts');
-        return context => new MirrorMode(context, sourceOf(context.config), { snapshotOut });
-      },
+      loadService: snapshotOut => loadService({ snapshotOut }),
     },
 
-    async lift(context, known) {
-      const { planLift } = await import('./lift.ts');
-      return await planLift(context, known);
-    },
+    lift: lazy(() => import('./lift.ts'), 'planLift'),
 
     async auth(dataDir, active) {
       const { heldAt } = await import('./ha/held-auth-routes.ts');
@@ -166,10 +140,7 @@ export const mirror: ModeDefinition = {
     },
 
     '--source=zookeeper': {
-      async check(config, options) {
-        const { checkWithEnsemble } = await import('./sources/zookeeper/check/ensemble-check.ts');
-        return await checkWithEnsemble(config, options);
-      },
+      check: lazy(() => import('./sources/zookeeper/check/ensemble-check.ts'), 'checkWithEnsemble'),
       async openProbed(config, logger) {
         const { openEnsembleAccess } = await import('./sources/zookeeper/check/ensemble-access.ts');
         const { ProbedEnsemble } = await import('./sources/zookeeper/check/probed-ensemble.ts');
@@ -178,15 +149,18 @@ export const mirror: ModeDefinition = {
         const probed = new ProbedEnsemble(access.connect);
         return { probed, [Symbol.dispose]: () => access[Symbol.dispose]() };
       },
-      async deleteCopy(context, approve, signal) {
-        const { deleteCopy } = await import('./delete-copy.ts');
-        return await deleteCopy(context, approve, signal);
-      },
+      deleteCopy: lazy(() => import('./delete-copy.ts'), 'deleteCopy'),
     },
   },
 
   whyNot: { 'leave --release-standby': 'a mirror is an ordinary cluster already' },
 };
+
+async function loadService(options?: DriverOptions): Promise<(context: ModeContext) => MirrorMode> {
+  const { MirrorMode } = await import('./mirror-mode.ts');
+  const { sourceOf } = await import('./sources/sources.ts');
+  return context => new MirrorMode(context, sourceOf(context.config), options);
+}
 
 async function loadSource(config: Config): Promise<Source> {
   const { sourceOf } = await import('./sources/sources.ts');

@@ -7,6 +7,7 @@ import {
 } from '../config/required.ts';
 import { overlap } from '../etcd/client/endpoint-url.ts';
 import type { ModeDefinition } from '../modes/definition.ts';
+import { lazy } from '../modes/lazy.ts';
 import { lacksAccess } from '../storage/data-dir/stored-direction.ts';
 import { readKnownClusters, withStoredDirection } from './records/direction.ts';
 import { isAtEndpoints } from './records/known-clusters.ts';
@@ -48,10 +49,7 @@ export const replica: ModeDefinition = {
     }
   },
 
-  async readPair(context, signal) {
-    const { readReplicaPair } = await import('./standby-only/read-pair.ts');
-    return await readReplicaPair(context, signal);
-  },
+  readPair: lazy(() => import('./standby-only/read-pair.ts'), 'readReplicaPair'),
 
   async findStandby(context, isNamed) {
     const { towardsReplicaStandby } = await import('./standby-only/find-standby.ts');
@@ -65,10 +63,10 @@ export const replica: ModeDefinition = {
       : config;
   },
 
-  async checkStandbyAccess(context) {
-    const { checkReplicaStandbyAccess } = await import('./standby-only/access-checks.ts');
-    return await checkReplicaStandbyAccess(context);
-  },
+  checkStandbyAccess: lazy(
+    () => import('./standby-only/access-checks.ts'),
+    'checkReplicaStandbyAccess',
+  ),
 
   promotion: {
     losslessAlternative: 'run `etcd-syncer switchover` instead',
@@ -78,10 +76,7 @@ export const replica: ModeDefinition = {
     },
   },
 
-  async openStandby(context) {
-    const { openStandby } = await import('./observe/standby-client.ts');
-    return await openStandby(context);
-  },
+  openStandby: lazy(() => import('./observe/standby-client.ts'), 'openStandby'),
 
   async openPair(context) {
     const { PairAccess } = await import('../clusters/primary/pair-access.ts');
@@ -89,25 +84,10 @@ export const replica: ModeDefinition = {
     return new PairAccess(context, openStandbyClient);
   },
 
-  async isRehearsing(config, standby) {
-    const { isStandbyRehearsing } = await import('./pair-state.ts');
-    return await isStandbyRehearsing(config, standby);
-  },
-
-  async readRoleRecords(client, config, clusterId) {
-    const { readRoleRecords } = await import('./pair-state.ts');
-    return await readRoleRecords(client, config, clusterId);
-  },
-
-  async findPrimary(config, answers) {
-    const { findPrimary } = await import('./pair-state.ts');
-    return await findPrimary(config, answers);
-  },
-
-  async findActiveInstance(context) {
-    const { findLeadingInstance } = await import('./adopt/leading-instance.ts');
-    return await findLeadingInstance(context);
-  },
+  isRehearsing: lazy(() => import('./pair-state.ts'), 'isStandbyRehearsing'),
+  readRoleRecords: lazy(() => import('./pair-state.ts'), 'readRoleRecords'),
+  findPrimary: lazy(() => import('./pair-state.ts'), 'findPrimary'),
+  findActiveInstance: lazy(() => import('./adopt/leading-instance.ts'), 'findLeadingInstance'),
 
   async readStoredState(dataDir) {
     const { STATES } = await import('./core/state-table.ts');
@@ -115,10 +95,7 @@ export const replica: ModeDefinition = {
     return { state: await readStoredState(dataDir.root), usual: STATES.active };
   },
 
-  async recordsRehearsal(dataDir) {
-    const { recordsRehearsal } = await import('./records/stored-state.ts');
-    return await recordsRehearsal(dataDir);
-  },
+  recordsRehearsal: lazy(() => import('./records/stored-state.ts'), 'recordsRehearsal'),
 
   async readOpenRevision(dataDir) {
     const { readPromotionFacts } = await import('./records/promotion-facts.ts');
@@ -137,25 +114,10 @@ export const replica: ModeDefinition = {
   },
 
   commands: {
-    async adopt(context, options) {
-      const { adoptDestination } = await import('./adopt/adopt.ts');
-      return await adoptDestination(context, options);
-    },
-
-    async release(context, confirm, signal) {
-      const { releaseSource } = await import('./standby-only/release.ts');
-      return await releaseSource(context, confirm, signal);
-    },
-
-    async 'leave --release-standby'(context, signal) {
-      const { releaseStandby } = await import('./adopt/release-standby.ts');
-      return await releaseStandby(context, signal);
-    },
-
-    async 'check --yes'(options) {
-      const { compareHashes } = await import('./readiness/equal-hashes.ts');
-      return await compareHashes(options);
-    },
+    adopt: lazy(() => import('./adopt/adopt.ts'), 'adoptDestination'),
+    release: lazy(() => import('./standby-only/release.ts'), 'releaseSource'),
+    'leave --release-standby': lazy(() => import('./adopt/release-standby.ts'), 'releaseStandby'),
+    'check --yes': lazy(() => import('./readiness/equal-hashes.ts'), 'compareHashes'),
   },
 
   whyNot: {
