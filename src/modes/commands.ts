@@ -1,5 +1,5 @@
-import type { ErrorCode } from '../base/errors/error-codes.ts';
 import type { Logger } from '../base/logger.ts';
+import type { HeldItem } from '../base/model/auth.ts';
 import type { IdentifiedSource } from '../base/model/source-identity.ts';
 import type { CheckOptions, CompareOptions } from '../check/check.ts';
 import type { ProbedSource } from '../check/probed-source.ts';
@@ -90,16 +90,9 @@ export interface LiftPlan {
 
 /** The changes to users and roles that replication has moved past without applying them. */
 export interface HeldChanges {
-  readonly items: readonly HeldChange[];
+  readonly items: readonly HeldItem[];
   /** Returns the number of changes that were resolved. */
   resolve(subject: string): number | Promise<number>;
-}
-
-export interface HeldChange {
-  readonly subject: string;
-  readonly code: ErrorCode;
-  readonly what: string;
-  readonly since: string;
 }
 
 export interface BootstrapOptions extends Context {

@@ -7,16 +7,14 @@ import {
   fetchServerExpiry,
   readFileExpiries,
 } from '../base/tls/certificate-expiry.ts';
-import type { CertificateConfig } from '../server/status/probes/certificate-watch.ts';
+import type { Config } from '../config/options.ts';
 import { filesInUse, type SecureServer } from '../server/status/probes/certificate-watch.ts';
 
 /**
  * Checks the expiry of the certificates that etcd-syncer presents and trusts. Throws TLS_FILES if a
  * file is unusable.
  */
-export async function checkLocalCertificates(
-  config: CertificateConfig,
-): Promise<readonly Finding[]> {
+export async function checkLocalCertificates(config: Config): Promise<readonly Finding[]> {
   const nowMs = Date.now();
   const expiries = await readFileExpiries(filesInUse(config));
   // An expired peer certificate is reported by a separate check.

@@ -19,7 +19,7 @@ export interface SwitchoverStatus {
 }
 
 /** What /status says about a switchover and a failback alike. */
-interface AttemptFields {
+export interface AttemptFields {
   /** The cluster IDs of the source before and after the operation. */
   readonly from: string;
   readonly to: string;

@@ -32,6 +32,8 @@ export function isAdmin(user: User): boolean {
 export interface HeldItem {
   readonly code: 'AUTH_HELD' | 'AUTH_PASSWORD_UNKNOWN';
   readonly what: string;
+  /** The user or role, in the form that `auth settle` takes to mark the change as resolved. */
   readonly subject: string;
+  /** ISO 8601. */
   readonly since: string;
 }

@@ -1,8 +1,9 @@
 import type { Command } from 'commander';
 import { ERROR_CODES } from '../../base/errors/error-codes.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
+import type { HeldItem } from '../../base/model/auth.ts';
 import { printable } from '../../base/util/printable.ts';
-import type { HeldChange, HeldChanges } from '../../modes/commands.ts';
+import type { HeldChanges } from '../../modes/commands.ts';
 import { openSocket } from '../../server/admin-client.ts';
 import { commandInAnyMode, modeOf } from '../modes.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
@@ -85,6 +86,6 @@ async function openHeld(options: Record<string, unknown>): Promise<HeldChanges> 
   return await commandInAnyMode('auth')(dataDir, undefined);
 }
 
-function describe({ subject, code, what, since }: HeldChange): string {
+function describe({ subject, code, what, since }: HeldItem): string {
   return [subject, code, what, `since ${since}`].map(printable).join('\t');
 }

@@ -1,6 +1,7 @@
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import type { ErrorLog } from '../../base/errors/error-log.ts';
 import { SyncerError, toOperationError } from '../../base/errors/errors.ts';
+import type { AttemptFields } from '../../status/switchover-status.ts';
 import { type Operation, type OperationOutcome, StepRunner } from './step-runner.ts';
 
 /** An operation together with what the operator is told about it. */
@@ -26,13 +27,8 @@ export interface ReportedOperation<Name extends string> extends Operation<Name> 
 }
 
 /** The fields of /status that all operations have. */
-export interface AttemptStatus<Name> {
+export interface AttemptStatus<Name> extends AttemptFields {
   readonly step: Name | 'rolling-back' | OperationOutcome;
-  readonly from: string;
-  readonly to: string;
-  readonly started_at: string;
-  readonly step_seconds?: number;
-  readonly waiting_for?: string;
   /** Present if `error` has stopped it in this step. Repeating the command resumes it. */
   readonly interrupted?: true;
   readonly error?: { readonly code: ErrorCode; readonly message: string };

@@ -1,4 +1,5 @@
 import type { RecordedError } from '../../base/errors/error-log.ts';
+import type { HeldItem } from '../../base/model/auth.ts';
 import type { ModeName } from '../../base/model/configuration.ts';
 import type { SourceKind } from '../../base/model/position.ts';
 import type { Side } from '../../base/model/side.ts';
@@ -309,14 +310,7 @@ export interface Status extends SourceSections {
     | undefined;
   /** Newest first. Absent if there are none. */
   readonly saves?: readonly SaveStatus[] | undefined;
-  readonly auth_held: readonly {
-    readonly code: string;
-    readonly what: string;
-    /** The user or role, in the form that `auth settle` takes to mark the change as resolved. */
-    readonly subject: string;
-    /** ISO 8601. */
-    readonly since: string;
-  }[];
+  readonly auth_held: readonly HeldItem[];
   /** The host names whose latest look-up failed. Absent if there are none. */
   readonly dns?: readonly NameProblem[];
   readonly last_errors: readonly (RecordedError & {

@@ -10,11 +10,7 @@ import {
 } from '../../../base/tls/certificate-expiry.ts';
 import type { TlsFiles } from '../../../base/tls/tls-files.ts';
 import { peerFilesOf, standbyFilesOf, tlsFilesOf } from '../../../config/load.ts';
-import type { DestinationConfig } from '../../../config/options/destination.ts';
-import type { HttpConfig } from '../../../config/options/http.ts';
-import type { LearnerConfig } from '../../../config/options/learner.ts';
-import type { ReplicaModeConfig } from '../../../config/options/replica.ts';
-import type { SourceConfig } from '../../../config/options/source.ts';
+import type { Config } from '../../../config/options.ts';
 import { urlOf } from '../../../etcd/client/endpoint-url.ts';
 import { httpOptionsOf } from '../../admin-client.ts';
 
@@ -27,16 +23,9 @@ const SERVER_CHECK_MS = 3_600_000;
 const SERVER_RETRY_MS = 60_000;
 const WARN_INTERVAL_MS = 86_400_000;
 
-/** All options that name certificate files or TLS servers. */
-export type CertificateConfig = SourceConfig &
-  LearnerConfig &
-  DestinationConfig &
-  ReplicaModeConfig &
-  HttpConfig;
-
 interface CertificateWatchOptions {
   /** Returns the configuration in effect, which a switchover changes. */
-  readonly config: () => Promise<CertificateConfig>;
+  readonly config: () => Promise<Config>;
   /** The known peer URLs of the source's members. */
   readonly members: () => readonly string[];
   readonly metrics: Metrics;
@@ -151,7 +140,7 @@ export interface SecureServer {
 }
 
 /** Returns all certificate files that `run` uses. */
-export function filesInUse(config: CertificateConfig): readonly TlsFiles[] {
+export function filesInUse(config: Config): readonly TlsFiles[] {
   return [
     tlsFilesOf('source', config),
     tlsFilesOf('dest', config),
@@ -163,7 +152,7 @@ export function filesInUse(config: CertificateConfig): readonly TlsFiles[] {
 
 /** @param members peer URLs of the source's members */
 export function serversOfSource(
-  config: SourceConfig & LearnerConfig,
+  config: Config,
   members: readonly string[],
 ): readonly SecureServer[] {
   const files = tlsFilesOf('source', config);
@@ -173,13 +162,11 @@ export function serversOfSource(
   ];
 }
 
-export function serversOfStandby(
-  config: LearnerConfig & ReplicaModeConfig,
-): readonly SecureServer[] {
+export function serversOfStandby(config: Config): readonly SecureServer[] {
   return config.standbyPeers.map(url => ({ url, files: standbyFilesOf(config) }));
 }
 
-export function serversOfDestination(config: DestinationConfig): readonly SecureServer[] {
+export function serversOfDestination(config: Config): readonly SecureServer[] {
   const files = tlsFilesOf('dest', config);
   return config.destEndpoints.map(endpoint => ({ url: urlOf(endpoint), files }));
 }

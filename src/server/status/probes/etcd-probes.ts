@@ -6,8 +6,8 @@ import { LARGE_BYTES, type PathProbe } from '../../../base/net/black-hole.ts';
 import { lookup } from '../../../base/net/lookup.ts';
 import { TlsSource } from '../../../base/tls/tls.ts';
 import { clientOptions } from '../../../base/tls/tls-context.ts';
+import type { Config } from '../../../config/options.ts';
 import {
-  type CertificateConfig,
   type SecureServer,
   serversOfDestination,
   serversOfSource,
@@ -28,7 +28,7 @@ const PADDING = { 'X-Padding': 'x'.repeat(LARGE_BYTES) };
  * @param members further peer URLs of the source
  */
 export function etcdProbes(
-  config: CertificateConfig,
+  config: Config,
   members: readonly string[],
   logger: Logger,
 ): readonly PathProbe[] {
