@@ -43,11 +43,7 @@ const FACTS: Readonly<Record<ModeName, ModeFacts>> = {
 };
 
 /** Returns the facts of the mode that the options, a status or a stored record name. */
-export function modeFacts({
-  mode = 'mirror',
-}: {
-  readonly mode?: ModeName | undefined;
-}): ModeFacts {
+export function modeFacts({ mode }: { readonly mode: ModeName }): ModeFacts {
   return FACTS[mode];
 }
 

@@ -111,7 +111,7 @@ test.each([
   [10_000_000, 'unknown'],
 ])('with a stored --bump-revision=%d, "can fail over" is %s', (bump_margin, answer) => {
   const status = {
-    ...buildStatus('replicating', 1, [], undefined),
+    ...buildStatus('replicating', 1, [], undefined, { mode: 'mirror', source: 'raft' }),
     promotion_options: { bump_margin },
   };
   expect(failoverOf(status, { answer: 'yes' }).answer).toBe(answer);

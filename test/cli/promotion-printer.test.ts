@@ -283,7 +283,7 @@ test('a migration from ZooKeeper is not sent to the failback guide', () => {
 test('restarts that are found after the report do not wait for the leases', () => {
   const settling = { ...PROMOTED, ...STEPS[2], complete: false };
   const restarts = predictRestarts(
-    {},
+    { mode: 'mirror' },
     { clients: UNEXAMINED, revisionGap: 0, keys: 0 },
     failoverWith({}),
     0,

@@ -217,7 +217,10 @@ async function serve(status: AssessedStatus, history: HistoryResponse): Promise<
 }
 
 function exampleStatus(factor: number): Status {
-  const base = buildStatus('replicating', 93_000, [], undefined);
+  const base = buildStatus('replicating', 93_000, [], undefined, {
+    mode: 'mirror',
+    source: 'raft',
+  });
   const isBehind = factor > 1;
   const peer = (number: number, isUp: boolean) => ({
     id: `8e9e05c52164694${number}`,

@@ -57,7 +57,7 @@ export function predictLoss(
  * @param lostAfter when replication was last caught up, if the source is down
  */
 export function predictRestarts(
-  { mode, tokens, source }: Partial<Pick<Status, 'mode' | 'tokens' | 'source'>>,
+  { mode, tokens, source }: Pick<Status, 'mode' | 'tokens'> & Partial<Pick<Status, 'source'>>,
   known: Known,
   request: PromotionRequest,
   margin: number,

@@ -26,15 +26,13 @@ type ServerField =
 export type ModeStatus = Pick<Status, 'phase'> &
   Partial<Omit<Status, ServerField | 'promotion' | 'source'> & { source: SourceStatus }>;
 
-const DEFAULTS = { mode: 'mirror', source: 'raft' } as const;
-
 /** Builds the body of /status, without its verdict. */
 export function buildStatus(
   phase: Phase,
   uptimeSeconds: number,
   lastErrors: readonly RecordedError[],
   modeStatus: ModeStatus | undefined,
-  config: { readonly mode: ModeName; readonly source: SourceKind } = DEFAULTS,
+  config: { readonly mode: ModeName; readonly source: SourceKind },
   throughput: Throughput = NO_THROUGHPUT,
 ): Status {
   return {

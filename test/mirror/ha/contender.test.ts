@@ -86,7 +86,7 @@ test.each([
       access: 'operator',
       handle: (_, response) => void response.write(positionsFrame(positions)),
     });
-    const status = buildStatus('replicating', 1, [], undefined);
+    const status = buildStatus('replicating', 1, [], undefined, { mode: 'mirror', source: 'raft' });
     const source = { ...status.source, cluster_id: CLUSTER.toString(16) };
     http.add({
       method: 'GET',

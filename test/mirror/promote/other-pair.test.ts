@@ -14,7 +14,7 @@ import { DEAD, fakeMember } from '../../check/fake-member.ts';
  */
 async function runningSyncer(): Promise<{ readonly url: string; readonly posts: string[] }> {
   const posts: string[] = [];
-  const status = buildStatus('replicating', 7, [], undefined);
+  const status = buildStatus('replicating', 7, [], undefined, { mode: 'mirror', source: 'raft' });
   const server = createServer((request, response) => {
     if (request.method === 'POST') posts.push(request.url ?? '');
     const promotion = posts.length === 0 ? undefined : { step: 'done', ready: true, warnings: [] };

@@ -149,7 +149,7 @@ test('says what a grace does not do for providers, and which of them lack it', (
 
 test("the margin grows with the source's rate, over the real outage or an assumed one", () => {
   const lost = {
-    ...buildStatus('replicating', 1, [], undefined),
+    ...buildStatus('replicating', 1, [], undefined, { mode: 'mirror', source: 'raft' }),
     caught_up_at: new Date(0).toISOString(),
   };
   const up = { ...lost, source: { ...lost.source, caught_up_seconds: 0 } };

@@ -4,7 +4,7 @@ import type { AssessedStatus, Status } from '../../../src/server/status/status.t
 import { conditionsOf } from '../../../src/server/status/verdict/conditions.ts';
 import { VerdictTracker } from '../../../src/server/status/verdict/verdict.ts';
 
-const EMPTY = buildStatus('replicating', 1, [], undefined);
+const EMPTY = buildStatus('replicating', 1, [], undefined, { mode: 'mirror', source: 'raft' });
 
 /** The status of an idle process that follows a single-member source, with a good verdict. */
 export const FOLLOWING: Status = {

@@ -10,7 +10,7 @@ const formatStatus = (status: Status, terminal?: Terminal): string =>
   text.formatStatus(assess(status), terminal);
 const formatStatusLine = (status: Status): string => text.formatStatusLine(assess(status));
 
-const EMPTY = buildStatus('replicating', 7, [], undefined);
+const EMPTY = buildStatus('replicating', 7, [], undefined, { mode: 'mirror', source: 'raft' });
 
 const BUSY: Status = {
   ...EMPTY,

@@ -21,7 +21,7 @@ describe('the verdict', () => {
     phase: 'promoted',
     old_source: { state: 'fenced', seconds: 1 },
   };
-  const base = buildStatus('replicating', 1, [], undefined);
+  const base = buildStatus('replicating', 1, [], undefined, { mode: 'mirror', source: 'raft' });
 
   test('is good when the lag is small', () => {
     expect(verdictOf(healthy)).toEqual({
