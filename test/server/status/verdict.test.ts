@@ -225,7 +225,7 @@ describe('the verdict', () => {
 
   test('ranks check differences above held auth changes', () => {
     const check = { at: '', keys: 9, differences: 2, seconds: 1 };
-    const auth_held = [{ code: 'AUTH_HELD', what: '', subject: '', since: '' }];
+    const auth_held = [{ code: 'AUTH_HELD', what: '', subject: '', since: '' }] as const;
     const { text, detail } = verdictOf({ ...healthy, check, auth_held });
     expect(text).toContain('2 differences');
     expect(detail).toContain('has not been applied');
