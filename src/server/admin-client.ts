@@ -54,11 +54,12 @@ export interface RunningSyncer extends Disposable {
   /** http(s)://host:port, or unix:PATH once the admin socket has responded. */
   readonly url: string;
   call(request: AdminRequest): Promise<unknown>;
-  stream(request: AdminRequest): Promise<IncomingMessage>;
 }
 
-/** `call` or `openStream`. */
-type Send<T> = (url: string, call: CallOptions) => Promise<T>;
+/** A client for its HTTP port, from which another instance also streams data. */
+export interface RemoteSyncer extends RunningSyncer {
+  stream(request: AdminRequest): Promise<IncomingMessage>;
+}
 
 /**
  * Returns a client for the process that the options select: --http-url if it is set, otherwise the
@@ -74,8 +75,7 @@ export async function openSocket(dataDir: DataDir): Promise<RunningSyncer | unde
   if ((await httpListenOf(dataDir)) === undefined) return undefined;
   return {
     url: socketUrl(dataDir),
-    call: request => sendToSocket(dataDir, call, request),
-    stream: request => sendToSocket(dataDir, openStream, request),
+    call: request => sendToSocket(dataDir, request),
     [Symbol.dispose]: () => undefined,
   };
 }
@@ -85,7 +85,7 @@ export async function openRemote(
   config: HttpConfig,
   logger: Logger,
   url: string,
-): Promise<RunningSyncer> {
+): Promise<RemoteSyncer> {
   const { httpServerCaFile: ca, httpClientCertFile: cert, httpClientKeyFile: key } = config;
   const tls = await TlsSource.open({ ca, cert, key }, logger);
   const tokenOf = (asOperator: AdminRequest['asOperator']): string | undefined => {
@@ -159,13 +159,7 @@ class LocalSyncer implements RunningSyncer {
 
   async call(request: AdminRequest): Promise<unknown> {
     const remote = await this.#fallback();
-    return await (remote?.call(request) ?? sendToSocket(this.#config.dataDir, call, request));
-  }
-
-  async stream(request: AdminRequest): Promise<IncomingMessage> {
-    const remote = await this.#fallback();
-    return await (remote?.stream(request) ??
-      sendToSocket(this.#config.dataDir, openStream, request));
+    return await (remote?.call(request) ?? sendToSocket(this.#config.dataDir, request));
   }
 
   [Symbol.dispose](): void {
@@ -212,7 +206,7 @@ function isIntended({ dataDir, httpListen, isListenGiven }: AdminConfig, listen:
 /** Returns the --http-listen of the process that serves the admin socket; undefined = the socket is unavailable. */
 async function httpListenOf(dataDir: DataDir): Promise<string | undefined> {
   try {
-    const response = await sendToSocket(dataDir, call, { path: HTTP_LISTEN_PATH });
+    const response = await sendToSocket(dataDir, { path: HTTP_LISTEN_PATH });
     return (response as { listen: string }).listen;
   } catch (error) {
     const { cause } = toSyncerError(error);
@@ -221,13 +215,13 @@ async function httpListenOf(dataDir: DataDir): Promise<string | undefined> {
   }
 }
 
-async function sendToSocket<T>(dataDir: DataDir, send: Send<T>, request: AdminRequest): Promise<T> {
+async function sendToSocket(dataDir: DataDir, request: AdminRequest): Promise<unknown> {
   const url = socketUrl(dataDir);
   const socket = await socketPath(dataDir.path, dataDir.socketName).catch((cause: unknown) => {
     throw new SyncerError('STATUS_UNREACHABLE', `${url}: ${errorText(cause)}`, {}, { cause });
   });
   try {
-    return await send(url, { ...request, socketPath: socket.path });
+    return await call(url, { ...request, socketPath: socket.path });
   } finally {
     await socket.free();
   }

@@ -110,9 +110,6 @@ export class ActiveInstance implements RunningSyncer {
     });
   }
 
-  /** Streams are not forwarded. */
-  readonly stream: RunningSyncer['stream'] = request => this.#contacted.stream(request);
-
   [Symbol.dispose](): void {
     this.#contacted[Symbol.dispose]();
   }

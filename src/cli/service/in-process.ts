@@ -1,4 +1,3 @@
-import { SyncerError } from '../../base/errors/errors.ts';
 import { restoreOwnership } from '../../base/util/files.ts';
 import { limitHeapGrowth } from '../../base/util/heap.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
@@ -34,10 +33,6 @@ export class InProcessServer implements RunningSyncer, AsyncDisposable {
   async call({ path, body = {} }: AdminRequest): Promise<unknown> {
     this.#interrupted.throwIfAborted();
     return asJson(await orAborted(this.server.respond(path, asJson(body)), this.#interrupted));
-  }
-
-  stream({ path }: AdminRequest): Promise<never> {
-    return Promise.reject(new SyncerError('INTERNAL', `${path} needs a running etcd-syncer`));
   }
 
   [Symbol.dispose](): void {

@@ -8,7 +8,7 @@ import type { RunContext } from '../../config/context.ts';
 import type { PassiveStatus } from '../../status/ha-status.ts';
 import { corruptFeed } from '../../learner/ha/feed-frames.ts';
 import { withoutFatalErrors } from '../../learner/ha/passive-errors.ts';
-import { openRemote, type RunningSyncer } from '../../server/admin-client.ts';
+import { openRemote, type RemoteSyncer } from '../../server/admin-client.ts';
 import { requireSameClusters } from '../../server/same-clusters.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import type { TimestampFile } from '../../storage/data-dir/timestamp-file.ts';
@@ -115,7 +115,7 @@ export class FeedFollower {
     return { index, term: log.termAt(index) ?? 0 };
   }
 
-  async #poll(active: RunningSyncer, agent: HttpAgent, signal: AbortSignal): Promise<Update> {
+  async #poll(active: RemoteSyncer, agent: HttpAgent, signal: AbortSignal): Promise<Update> {
     const response = await active.stream({
       method: 'POST',
       path: FEED_PATH,

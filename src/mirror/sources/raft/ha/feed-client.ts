@@ -4,7 +4,7 @@ import { errorText, SyncerError } from '../../../../base/errors/errors.ts';
 import { startTask } from '../../../../base/tasks.ts';
 import { corruptFeed, FeedDecoder } from '../../../../learner/ha/feed-frames.ts';
 import { withoutFatalErrors } from '../../../../learner/ha/passive-errors.ts';
-import type { RunningSyncer } from '../../../../server/admin-client.ts';
+import type { RemoteSyncer } from '../../../../server/admin-client.ts';
 import { LOG_PATH, STATE_PATH } from './log-feed.ts';
 
 /*
@@ -29,7 +29,7 @@ const FLUSH_BYTES = 16 * 1024 ** 2;
  * PASSIVE_COLD. The stream throws STATUS_UNREACHABLE if it is interrupted.
  */
 export async function openLog(
-  active: RunningSyncer,
+  active: RemoteSyncer,
   from: { readonly index: number; readonly term: number },
   timeoutMs: number,
   signal: AbortSignal,
@@ -46,7 +46,7 @@ export async function openLog(
  * become PASSIVE_COLD. Throws STATUS_UNREACHABLE if the stream is interrupted.
  */
 export async function receiveState(
-  active: RunningSyncer,
+  active: RemoteSyncer,
   dir: string,
   signal: AbortSignal,
 ): Promise<void> {

@@ -16,7 +16,7 @@ import {
 } from '../../../../learner/ha/feed-frames.ts';
 import { isFatal, withoutFatalErrors } from '../../../../learner/ha/passive-errors.ts';
 import { SourceVersions } from '../../../../learner/node/source-versions.ts';
-import { openRemote, type RunningSyncer } from '../../../../server/admin-client.ts';
+import { openRemote, type RemoteSyncer } from '../../../../server/admin-client.ts';
 import { type ClusterIds, requireSameClusters } from '../../../../server/same-clusters.ts';
 import type { ResolvedEntries } from '../../../../storage/data-dir/chosen-readings.ts';
 import type { Storage } from '../../../../storage/data-dir/storage.ts';
@@ -246,7 +246,7 @@ export class PassiveFollower implements Follower<Storage> {
     }
   }
 
-  async #followLog(active: RunningSyncer, signal: AbortSignal): Promise<void> {
+  async #followLog(active: RemoteSyncer, signal: AbortSignal): Promise<void> {
     const { log, state } = this.#storage;
     // Entries after the commit index may never have been committed, so request them again.
     const commit = Math.min(log.hardState.commit, log.lastIndex);
@@ -382,7 +382,7 @@ export class PassiveFollower implements Follower<Storage> {
   /**
    * Replaces the local state with a copy of the active instance's, and restarts the log after it.
    */
-  async #copyState(active: RunningSyncer, signal: AbortSignal): Promise<void> {
+  async #copyState(active: RemoteSyncer, signal: AbortSignal): Promise<void> {
     const { config, logger } = this.#context;
     const storage = this.#storage;
     const { log, state, snapshots } = storage;
