@@ -61,6 +61,14 @@ export interface RemoteSyncer extends RunningSyncer {
   stream(request: AdminRequest): Promise<IncomingMessage>;
 }
 
+/** Posts an admin request, and returns the response unchecked. */
+export async function post<Response = unknown>(
+  running: Pick<RunningSyncer, 'call'>,
+  request: AdminRequest,
+): Promise<Response> {
+  return (await running.call({ ...request, method: 'POST', asOperator: true })) as Response;
+}
+
 /**
  * Returns a client for the process that the options select: --http-url if it is set, otherwise the
  * admin socket in --data-dir, with --http-listen as the fallback.

@@ -8,7 +8,7 @@ import {
   type RepairBody,
   type RepairResponse,
 } from '../../check/repair-request.ts';
-import type { RunningSyncer } from '../../server/admin-client.ts';
+import { post, type RunningSyncer } from '../../server/admin-client.ts';
 import type { ActiveInstance } from '../service/active-instance.ts';
 
 /*
@@ -53,7 +53,7 @@ export async function requireRepairAccess(running: ActiveInstance): Promise<void
         : `the active one is ${ha.writer.name} at ${ha.writer.url}`;
     throw new SyncerError('REPAIR_NOT_NOW', `${running.url} is not the active instance; ${active}`);
   }
-  await post(running, {
+  await sendRepair(running, {
     cluster_id: source.cluster_id,
     keys: [],
     leases: [],
@@ -72,7 +72,7 @@ export async function applyRepair(
   let sum: RepairResponse | undefined;
   for (const chunk of chunksOf(plan, LIMITS)) {
     signal.throwIfAborted();
-    const answer = await post(running, {
+    const answer = await sendRepair(running, {
       cluster_id: clusterId.toString(16),
       keys: chunk.keys.map(base64),
       leases: chunk.leases,
@@ -87,14 +87,8 @@ export async function applyRepair(
   return sum;
 }
 
-async function post(running: RunningSyncer, body: RepairBody): Promise<RepairResponse> {
-  const call = {
-    method: 'POST',
-    path: REPAIR_PATH,
-    asOperator: true,
-    timeoutMs: TIMEOUT_MS,
-  } as const;
-  return (await running.call({ ...call, body })) as RepairResponse;
+async function sendRepair(running: RunningSyncer, body: RepairBody): Promise<RepairResponse> {
+  return await post(running, { path: REPAIR_PATH, body, timeoutMs: TIMEOUT_MS });
 }
 
 function addResults(a: RepairResponse, b: RepairResponse): RepairResponse {

@@ -1,6 +1,7 @@
 import { errorText } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { CheckReport } from '../../check/report.ts';
+import { post } from '../../server/admin-client.ts';
 import { CHECK_RESULT_PATH, type CheckResult } from '../../status/check-result.ts';
 import type { ActiveInstance } from '../service/active-instance.ts';
 import { type CheckFlags, limitsReading } from './flags.ts';
@@ -18,7 +19,7 @@ export async function tellService(
     const { source } = await running.readActiveStatus();
     if (source.cluster_id !== report.clusterId.toString(16))
       throw new Error(`${running.url} is not replicating this primary`);
-    await running.call({ method: 'POST', path: CHECK_RESULT_PATH, body, asOperator: true });
+    await post(running, { path: CHECK_RESULT_PATH, body });
   } catch (error) {
     const reason = errorText(error);
     if (body.differing.length === 0) logger.debug({ reason }, 'could not tell the service');

@@ -1,4 +1,5 @@
 import { Argument, type Command } from 'commander';
+import { post } from '../../server/admin-client.ts';
 import { LOG_LEVELS } from '../../server/http/log-level-routes.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
 import { findRunning } from '../terminal/command-io.ts';
@@ -24,7 +25,7 @@ export function logLevelCommand(parent: Command): void {
       using running = await findRunning(config);
       const response = await (level === undefined
         ? running.call({ path })
-        : running.call({ method: 'POST', path, body: { level }, asOperator: true }));
+        : post(running, { path, body: { level } }));
       process.stdout.write(`${(response as { level: string }).level}\n`);
     });
 }

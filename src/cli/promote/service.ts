@@ -12,7 +12,7 @@ import {
   withFlags,
   withIgnoredOptions,
 } from '../../promotion/types.ts';
-import type { RunningSyncer } from '../../server/admin-client.ts';
+import { post, type RunningSyncer } from '../../server/admin-client.ts';
 import {
   CANCEL_PROMOTION_PATH,
   promotionBody,
@@ -63,24 +63,19 @@ export function throughService(remote: Remote): PromotionMethod {
   };
 }
 
-async function post(
+async function begin(
   { running, service }: Remote,
   request: PromotionRequest,
 ): Promise<Partial<PromotionStatus>> {
   // A passive instance forwards no query.
   const path = promotionPath(running.isForwarded ? undefined : request.seen);
   const body = promotionBody(request, service.promotion_options);
-  return (await running.call({
-    method: 'POST',
-    path,
-    body,
-    asOperator: true,
-  })) as Partial<PromotionStatus>;
+  return await post(running, { path, body });
 }
 
 async function assess(remote: Remote, request: PromotionRequest): Promise<PromotionStatus> {
   using _ = startTask('checking that the standby is ready');
-  await post(remote, request);
+  await begin(remote, request);
   return await followPromotion(remote.running, request, remote.signal, ({ dry_run }) => !dry_run);
 }
 
@@ -92,7 +87,7 @@ async function promote(remote: Remote, request: PromotionRequest): Promise<Promo
   const { running, service, options, newPrinter, signal: stopped } = remote;
   stopped.throwIfAborted();
   try {
-    const initial = await post(remote, request);
+    const initial = await begin(remote, request);
     using printer = newPrinter();
     const describe = (promotion: PromotionStatus): PromotionStatus =>
       withFlags(withIgnoredOptions(promotion, request), backgroundFlags(options));
@@ -120,14 +115,7 @@ async function cancelPromotion(running: RunningSyncer, body: unknown): Promise<P
   const path = CANCEL_PROMOTION_PATH;
   let promotion: Partial<PromotionStatus>;
   try {
-    const call = {
-      method: 'POST',
-      path,
-      body,
-      asOperator: true,
-      timeoutMs: RESPONSE_TIMEOUT_MS,
-    } as const;
-    promotion = (await running.call(call)) as Partial<PromotionStatus>;
+    promotion = await post(running, { path, body, timeoutMs: RESPONSE_TIMEOUT_MS });
   } catch (error) {
     const text = `could not confirm that the promotion was cancelled (${errorText(error)}): ${STATUS_HINT}`;
     throw new SyncerError('INTERRUPTED', text, {}, { cause: error });

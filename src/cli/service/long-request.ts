@@ -1,7 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { startTask } from '../../base/tasks.ts';
 import { responsesTo, whileAdvancing } from '../../base/util/while-advancing.ts';
-import type { RunningSyncer } from '../../server/admin-client.ts';
+import { post, type RunningSyncer } from '../../server/admin-client.ts';
 import { MAX_FORWARDED_MS } from '../../server/forward/forwarder.ts';
 
 const SILENCE_MS = 60_000;
@@ -18,6 +18,6 @@ export async function postAndWait(
   const stalled = (): Error => new SyncerError('STATUS_UNREACHABLE', text);
   const timeoutMs = MAX_FORWARDED_MS;
   return await whileAdvancing({ progress, stallMs: SILENCE_MS, stalled }, signal =>
-    running.call({ method: 'POST', path, body, asOperator: true, timeoutMs, signal }),
+    post(running, { path, body, timeoutMs, signal }),
   );
 }

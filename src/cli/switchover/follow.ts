@@ -1,4 +1,5 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { post } from '../../server/admin-client.ts';
 import type { SwitchoverAttempt } from '../../status/switchover-status.ts';
 import { SWITCHOVER_PATHS } from '../../server/operations/api.ts';
 import type { Status } from '../../server/status/status.ts';
@@ -102,7 +103,7 @@ async function abort(running: Polled, active: ActiveSwitchover | undefined): Pro
       `the rollback continues in the background: ${STATUS_HINT}`,
     );
   try {
-    await running.call({ method: 'POST', path: SWITCHOVER_PATHS.abort, asOperator: true });
+    await post(running, { path: SWITCHOVER_PATHS.abort });
   } catch (error) {
     const text = `could not abort the switchover (${errorText(error)}): ${STATUS_HINT}`;
     throw new SyncerError('INTERRUPTED', text, {}, { cause: error });
