@@ -1,4 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import * as z from 'zod';
 import type { ErrorCode } from '../errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../errors/errors.ts';
 import { hasTimedOut } from './client.ts';
@@ -91,6 +92,13 @@ export async function readJson(request: IncomingMessage, maxBytes?: number): Pro
   } catch {
     throw new RequestError(400, 'the request body is not valid JSON');
   }
+}
+
+/** Throws HTTP_REQUEST unless the body fits the schema. */
+export function parseBody<T>(schema: z.ZodType<T>, body: unknown): T {
+  const parsed = schema.safeParse(body);
+  if (!parsed.success) throw new RequestError(400, z.prettifyError(parsed.error));
+  return parsed.data;
 }
 
 export function queryOf({ url }: IncomingMessage): URLSearchParams {

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
+import { parseBody, readJson, replyJson } from '../../base/http/reply.ts';
 import type { HeldChanges } from '../../modes/commands.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
 import type { Route } from '../../server/http/routes.ts';
@@ -25,9 +25,8 @@ export function heldAuthRoutes(dataDir: DataDir): readonly Route[] {
       path: HELD_AUTH_PATHS.settle,
       access: 'operator',
       handle: async (request, response) => {
-        const parsed = SETTLE.safeParse(await readJson(request));
-        if (!parsed.success) throw new RequestError(400, z.prettifyError(parsed.error));
-        replyJson(response, { settled: held.resolve(parsed.data.subject) });
+        const body = parseBody(SETTLE, await readJson(request));
+        replyJson(response, { settled: held.resolve(body.subject) });
       },
     },
   ];

@@ -3,7 +3,7 @@ import { open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import * as z from 'zod';
-import { RequestError, readJson } from '../../base/http/reply.ts';
+import { parseBody, readJson } from '../../base/http/reply.ts';
 import type { Position } from '../../base/model/position.ts';
 import { startTask } from '../../base/tasks.ts';
 import { requireFreeSpace } from '../../base/util/files.ts';
@@ -44,10 +44,9 @@ export function baseRoute(baseOf: (sourceId: bigint) => BaseOffer | undefined): 
     path: BASE_PATH,
     access: 'operator',
     handle: async (request, response) => {
-      const wanted = REQUEST.safeParse(await readJson(request));
-      if (!wanted.success) throw new RequestError(400, z.prettifyError(wanted.error));
-      const { base, isRenewing = false } = baseOf(wanted.data.source) ?? {};
-      if (base === undefined || base.position.index < wanted.data.minIndex)
+      const wanted = parseBody(REQUEST, await readJson(request));
+      const { base, isRenewing = false } = baseOf(wanted.source) ?? {};
+      if (base === undefined || base.position.index < wanted.minIndex)
         return void response.writeHead(NO_CONTENT, { [RENEWING_HEADER]: String(isRenewing) }).end();
       await using snapshot = await SnapshotFile.open(base.file, 'known');
       response.writeHead(200, {

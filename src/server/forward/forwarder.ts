@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as z from 'zod';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
-import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
+import { parseBody, readJson, replyJson } from '../../base/http/reply.ts';
 import type { Context } from '../../config/context.ts';
 import { instanceUrl } from '../../config/own-urls.ts';
 import { openRemote } from '../admin-client.ts';
@@ -56,9 +56,8 @@ export class Forwarder {
   get routes(): readonly Route[] {
     const { config } = this.#context;
     const handle: Route['handle'] = async (request, response) => {
-      const parsed = FORWARDED.safeParse(await readJson(request, MAX_BODY_BYTES));
-      if (!parsed.success) throw new RequestError(400, z.prettifyError(parsed.error));
-      replyJson(response, await this.#forward(parsed.data));
+      const forwarded = parseBody(FORWARDED, await readJson(request, MAX_BODY_BYTES));
+      replyJson(response, await this.#forward(forwarded));
     };
     return [
       { method: 'POST', path: FORWARD_PATH, access: 'operator', handle },

@@ -1,7 +1,7 @@
 import { createHmac, randomUUID } from 'node:crypto';
 import * as z from 'zod';
 import { SyncerError } from '../../base/errors/errors.ts';
-import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
+import { parseBody, readJson, replyJson } from '../../base/http/reply.ts';
 import { HEX_ID } from '../../base/util/stored-json.ts';
 import type { HttpConfig } from '../../config/options/http.ts';
 import type { RunningSyncer } from '../admin-client.ts';
@@ -37,10 +37,9 @@ export function identifyRoute(
     path: PATH,
     access: 'open',
     handle: async (request, response) => {
-      const challenge = CHALLENGE.safeParse(await readJson(request));
-      if (!challenge.success) throw new RequestError(400, z.prettifyError(challenge.error));
-      const proofs = proofsFor(config, ownUrl, challenge.data.nonce);
-      const isTrusted = proofs && constantTimeEqual(challenge.data.proof, proofs.request);
+      const challenge = parseBody(CHALLENGE, await readJson(request));
+      const proofs = proofsFor(config, ownUrl, challenge.nonce);
+      const isTrusted = proofs && constantTimeEqual(challenge.proof, proofs.request);
       replyJson(response, {
         source: clusters()?.source?.toString(16),
         destination: clusters()?.destination?.toString(16),

@@ -1,5 +1,4 @@
-import * as z from 'zod';
-import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
+import { parseBody, readJson, replyJson, RequestError } from '../../base/http/reply.ts';
 import { CHECK_RESULT, CHECK_RESULT_PATH, type CheckResult } from '../../status/check-result.ts';
 import type { Route } from './routes.ts';
 
@@ -16,11 +15,10 @@ export function checkResultRoute(findKeeper: () => CheckResultKeeper | undefined
     path: CHECK_RESULT_PATH,
     access: 'operator',
     handle: async (request, response) => {
-      const parsed = CHECK_RESULT.safeParse(await readJson(request, MAX_BYTES));
-      if (!parsed.success) throw new RequestError(400, z.prettifyError(parsed.error));
+      const result = parseBody(CHECK_RESULT, await readJson(request, MAX_BYTES));
       const keeper = findKeeper();
       if (keeper === undefined) throw new RequestError(409, 'this instance is not replicating');
-      await keeper.recordCheck(parsed.data);
+      await keeper.recordCheck(result);
       replyJson(response, {});
     },
   };

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import * as z from 'zod';
 import { SyncerError } from '../../base/errors/errors.ts';
-import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
+import { parseBody, readJson, replyJson } from '../../base/http/reply.ts';
 import { failoverWith, isFence, type PromotionOptions } from '../../promotion/options.ts';
 import type { PromotionQueue } from '../operations/promotion-queue.ts';
 import type { PromotionRequest, SeenRevision } from '../../promotion/types.ts';
@@ -56,7 +56,7 @@ export function promotionRoutes(
       path: PROMOTE_PATH,
       access: 'operator',
       handle: async (request, response) => {
-        const given = await readBody(request);
+        const given = parseBody(body, await readJson(request));
         requireFenced(given, stored());
         const asked = { ...requestOf(given, stored()), seen: seenIn(request) };
         await promotions.repeat(asked);
@@ -68,17 +68,11 @@ export function promotionRoutes(
       path: CANCEL_PROMOTION_PATH,
       access: 'operator',
       handle: async (request, response) => {
-        const given = await readBody(request);
+        const given = parseBody(body, await readJson(request));
         replyJson(response, (await promotions.cancel(requestOf(given, stored()))) ?? {});
       },
     },
   ];
-}
-
-async function readBody(request: IncomingMessage): Promise<Body> {
-  const parsed = body.safeParse(await readJson(request));
-  if (!parsed.success) throw new RequestError(400, z.prettifyError(parsed.error));
-  return parsed.data;
 }
 
 function seenIn({ url = '' }: IncomingMessage): SeenRevision | undefined {

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { queryOf, RequestError, readJson, replyJson } from '../../base/http/reply.ts';
+import { parseBody, queryOf, readJson, replyJson, RequestError } from '../../base/http/reply.ts';
 import { HEX_ID, NATURAL } from '../../base/util/stored-json.ts';
 import type { Context } from '../../config/context.ts';
 import type { Route } from '../http/routes.ts';
@@ -115,10 +115,7 @@ function endpoint<Body>(
   schema: z.ZodType<Body>,
   handle: (body: Body) => Promise<unknown>,
 ): Endpoint {
-  const respond = async (body: unknown): Promise<unknown> => {
-    const parsed = schema.safeParse(body);
-    if (!parsed.success) throw new RequestError(400, z.prettifyError(parsed.error));
-    return (await handle(parsed.data)) ?? {};
-  };
+  const respond = async (body: unknown): Promise<unknown> =>
+    (await handle(parseBody(schema, body))) ?? {};
   return { path, status, respond };
 }
