@@ -12,7 +12,7 @@ import type { Config } from '../../config/options.ts';
 import { requireClientPorts } from '../../config/required.ts';
 import { parseDuration } from '../../config/values.ts';
 import { commandIn, modeOf } from '../modes.ts';
-import { addOptions } from '../options/command-options.ts';
+import { addOptions, type Flags } from '../options/command-options.ts';
 import { loadKeyConfig } from '../options/load-config.ts';
 import { printResult, stderrLogger } from '../terminal/command-io.ts';
 
@@ -37,13 +37,12 @@ ideally by passing the same configuration file. Ctrl-C or SIGTERM ends the probe
 
 Exit code 0: all keys arrived; 1: some keys did not arrive in time; 3: the probe could not run.`;
 
-interface ProbeFlags {
+interface ProbeFlags extends Flags {
   readonly count?: number;
   readonly interval: number;
   readonly duration?: number;
   readonly wait: number;
   readonly probePrefix?: string;
-  readonly json?: boolean;
 }
 
 export function probeCommand(parent: Command): void {
@@ -68,7 +67,7 @@ export function probeCommand(parent: Command): void {
     .option('--probe-prefix <prefix>', 'write the keys under this prefix at the primary')
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
-    .action(async (options: Record<string, unknown> & ProbeFlags) => {
+    .action(async (options: ProbeFlags) => {
       const config = await loadKeyConfig(options);
       const report = await probe(config, options);
       printResult(options, probeJson(report), () => probeText(report));

@@ -4,14 +4,13 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { survey } from '../../storage/snapshot/survey.ts';
 import { type Backup, BACKUP_HELP, withBackup } from '../options/backup.ts';
-import { acceptOptions } from '../options/command-options.ts';
+import { acceptOptions, type Flags } from '../options/command-options.ts';
 import { printJson } from '../terminal/command-io.ts';
 import { formatReport, snapshotReport } from './snapshot-report.ts';
 
 const MAX_PREFIX_DEPTH = 16;
 
-interface InspectFlags {
-  readonly json?: boolean;
+interface InspectFlags extends Flags {
   readonly prefixDepth: number;
 }
 

@@ -21,7 +21,7 @@ import { formatStatus, formatStatusLine } from '../../server/status/text/status-
 import { formatSummary } from '../../server/status/text/summary-text.ts';
 import { type Terminal, wrap } from '../../server/status/text/text-layout.ts';
 import { lastErrorFile } from '../../storage/data-dir/last-error.ts';
-import { addOptions, configOf } from '../options/command-options.ts';
+import { addOptions, configOf, type Flags } from '../options/command-options.ts';
 import { isKitFile } from '../options/kit-file.ts';
 import { isGatewayDirectory } from '../pair/find/gateway-directory.ts';
 import { fetchLocalGateway, isServiceHost, noGatewayError } from '../pair/find/gateways.ts';
@@ -53,8 +53,7 @@ Examples:
   etcd-syncer status --watch --interval=10 >> status.log    # one line per update
   etcd-syncer status --json --http-url=https://10.1.0.4:9380 --http-server-ca-file=/etc/etcd-syncer/ca.crt`;
 
-interface StatusFlags {
-  readonly json?: boolean;
+interface StatusFlags extends Flags {
   readonly gateway?: boolean;
   readonly httpListen?: string;
   readonly watch?: boolean;
@@ -76,7 +75,7 @@ export function statusCommand(parent: Command): void {
     .option('--watch', 'keep updating: redraw on a terminal, otherwise print one line per update')
     .option('--interval <seconds>', 'with --watch: time between updates', parseSeconds, 1)
     .addHelpText('after', EXAMPLES)
-    .action(async (options: Record<string, unknown> & StatusFlags) => {
+    .action(async (options: StatusFlags) => {
       const config = configOf(options);
       if (isKitFile(config.config)) return await showKit(config, options);
       using running = await findRunning(config);

@@ -4,7 +4,7 @@ import { printable } from '../../base/util/printable.ts';
 import { contextOf } from '../../config/context.ts';
 import type { ReleaseReport } from '../../modes/commands.ts';
 import { commandInAnyMode } from '../modes.ts';
-import { addOptions, configOf } from '../options/command-options.ts';
+import { addOptions, configOf, type Flags } from '../options/command-options.ts';
 import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
 import { detail, item, printableLines, type Text } from '../terminal/print.ts';
@@ -20,12 +20,6 @@ the switchover has made this cluster the standby. If it is interrupted, run it a
 
 Exit code 0: released, or ready in a dry run; 3: refused or failed, with the reason in the output.`;
 
-interface ReleaseFlags {
-  readonly dryRun?: boolean;
-  readonly yes?: boolean;
-  readonly json?: boolean;
-}
-
 export function releaseCommand(parent: Command): void {
   addOptions(parent.command('release'), 'release')
     .description('make a primary that is stuck in a switchover writable again (replica mode)')
@@ -33,7 +27,7 @@ export function releaseCommand(parent: Command): void {
     .option('--yes', 'do not ask for confirmation')
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
-    .action(async (options: Record<string, unknown> & ReleaseFlags) => {
+    .action(async (options: Flags) => {
       const config = configOf(options);
       if (config.sourcePeers.length === 0)
         throw new SyncerError('CONFIG_INVALID', "set --source-peers to a member's peer URL");

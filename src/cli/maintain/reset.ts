@@ -4,7 +4,7 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { printable } from '../../base/util/printable.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { ALL_MODES } from '../modes.ts';
-import { addOptions, configOf } from '../options/command-options.ts';
+import { addOptions, configOf, type Flags } from '../options/command-options.ts';
 import { warnOfUnfinished } from '../pair/unfinished.ts';
 import { stderrLogger } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
@@ -17,9 +17,8 @@ Examples:
 Use it, with the service stopped, when a procedure asks for an empty data directory. It changes neither cluster.
 It keeps what the clusters cannot give back: the history, and the data that was saved from an old primary.`;
 
-interface ResetFlags {
+interface ResetFlags extends Flags {
   readonly force?: boolean;
-  readonly yes?: boolean;
 }
 
 export function resetCommand(parent: Command): void {
@@ -28,7 +27,7 @@ export function resetCommand(parent: Command): void {
     .option('--force', "also discard the primary's writes that were received during a rehearsal")
     .option('--yes', 'do not ask for confirmation')
     .addHelpText('after', EXAMPLES)
-    .action(async (flags: Record<string, unknown> & ResetFlags) => {
+    .action(async (flags: ResetFlags) => {
       const config = configOf(flags);
       const { dataDir } = config;
       requireDataDir(dataDir);

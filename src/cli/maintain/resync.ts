@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { RESYNC_PATH, type ResyncReport } from '../../server/operations/api.ts';
-import { addOptions, parseClusterId } from '../options/command-options.ts';
+import { addOptions, type Flags, parseClusterId } from '../options/command-options.ts';
 import { postAndWait } from '../service/long-request.ts';
 import { openOperationServer, withFallback } from '../service/operation-server.ts';
 import { printResult } from '../terminal/command-io.ts';
@@ -22,11 +22,9 @@ data directory, and can run on any host that reaches both clusters.
 
 Exit code 0: the resync was requested, now or earlier; 3: it was not, with the reason in the output.`;
 
-interface ResyncFlags {
-  readonly dryRun?: boolean;
+interface ResyncFlags extends Flags {
   readonly force?: boolean;
   readonly clusterId?: bigint;
-  readonly json?: boolean;
 }
 
 export function resyncCommand(parent: Command): void {
@@ -43,7 +41,7 @@ export function resyncCommand(parent: Command): void {
     )
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
-    .action(async (options: Record<string, unknown> & ResyncFlags) => {
+    .action(async (options: ResyncFlags) => {
       if (options.clusterId !== undefined && options.force !== true)
         throw new SyncerError('CONFIG_INVALID', '--cluster-id needs --force');
       await using server = await openOperationServer(options, 'resync');

@@ -29,6 +29,13 @@ import { effectOf } from './effects.ts';
 import { isKitFile } from './kit-file.ts';
 import { configureOptionHelp, describeOption } from './option-help.ts';
 
+/** A command's parsed flags. Many commands have these three, with the same meaning. */
+export interface Flags extends Record<string, unknown> {
+  readonly dryRun?: boolean;
+  readonly yes?: boolean;
+  readonly json?: boolean;
+}
+
 /**
  * Adds the shared options (the "option table" in config/options.ts) to a command. Every command
  * accepts every flag, so that one command line can be reused; flags that the command does not use

@@ -5,6 +5,7 @@ import {
   type WriteHoldStatus,
 } from '../../status/cleanup-status.ts';
 import { UNDO_PATHS } from '../../server/operations/api.ts';
+import type { Flags } from '../options/command-options.ts';
 import { refuseKitFile } from '../options/kit-file.ts';
 import { postAndWait } from '../service/long-request.ts';
 import { openOperationServer } from '../service/operation-server.ts';
@@ -12,8 +13,6 @@ import { adviseStart, readService } from '../service/running-service.ts';
 import { preferPlainLog, printResult } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
 import { print } from '../terminal/print.ts';
-
-type Flags = Record<string, unknown> & { readonly yes?: boolean; readonly json?: boolean };
 
 /** A client that was rejected this recently is probably still running. */
 const RUNNING_SECONDS = 30;

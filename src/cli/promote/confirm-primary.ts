@@ -4,13 +4,12 @@ import { modeFacts } from '../../config/mode-facts.ts';
 import type { Config } from '../../config/options.ts';
 import { requireEndpoints } from '../../config/required.ts';
 import { modeOf } from '../modes.ts';
+import type { Flags } from '../options/command-options.ts';
 import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
 
-interface ConfirmFlags {
+interface ConfirmFlags extends Flags {
   readonly clusterId?: bigint;
   readonly acceptLoss?: boolean;
-  readonly dryRun?: boolean;
-  readonly json?: boolean;
 }
 
 /** `promote --confirm-primary`, which needs only the cluster that it names. */

@@ -90,15 +90,12 @@ interface PromoteFlags extends StandbyOnlyFlags, UndoFlags {
   readonly rehearsal?: boolean;
   readonly undo?: boolean;
   readonly confirmPrimary?: bigint;
-  readonly yes?: boolean;
   readonly standbyOnly?: boolean;
   readonly fenceCommand?: string;
   readonly destFenceCommand?: string;
   readonly fenceTimeout?: string;
-  readonly dryRun?: boolean;
   readonly acceptLoss?: boolean;
   readonly check?: boolean;
-  readonly json?: boolean;
 }
 
 export function promoteCommand(parent: Command): void {
@@ -155,7 +152,7 @@ export function promoteCommand(parent: Command): void {
     .action(runPromote);
 }
 
-export async function runPromote(options: Record<string, unknown> & PromoteFlags): Promise<void> {
+export async function runPromote(options: PromoteFlags): Promise<void> {
   validateFlags(options);
   if (!options.standbyOnly) refuseKitFile(options.config);
   preferPlainLog(options);
@@ -191,7 +188,7 @@ function validateFlags(flags: PromoteFlags): void {
 }
 
 async function promote(
-  flags: Record<string, unknown> & PromoteFlags,
+  flags: PromoteFlags,
   report: ReportPrinter,
 ): Promise<{ readonly status: PromotionStatus; readonly url?: string }> {
   const loaded = settingsOf(flags);

@@ -5,6 +5,7 @@ import { realPromotionError, type UndoPlan } from '../../promotion/undo.ts';
 import { describeUndoStep, type UndoStatus } from '../../status/rehearsal-status.ts';
 import { UNDO_PATHS } from '../../server/operations/api.ts';
 import type { Status } from '../../server/status/status.ts';
+import type { Flags } from '../options/command-options.ts';
 import { isCopying, StepPrinter } from '../service/follow.ts';
 import { followAttempt } from '../service/follow-attempt.ts';
 import { postAndWait } from '../service/long-request.ts';
@@ -42,18 +43,15 @@ const POLLING = {
   isSuccessor: ({ phase, undo }: Status) => phase === 'replicating' || undo?.interrupted === true,
 };
 
-export interface UndoFlags extends WatcherFlags {
-  readonly dryRun?: boolean;
-  readonly yes?: boolean;
+export interface UndoFlags extends Flags, WatcherFlags {
   /** The standby's. */
   readonly clusterId?: bigint;
-  readonly json?: boolean;
   /** Set by `rehearse --end`. */
   readonly endsOnlyRehearsal?: boolean;
 }
 
 interface Command {
-  readonly flags: Record<string, unknown> & UndoFlags;
+  readonly flags: UndoFlags;
   readonly server: OperationServer;
   /** The active instance's status when the command began, if a service is running. */
   readonly service: Status | undefined;
@@ -61,7 +59,7 @@ interface Command {
 }
 
 /** `promote --undo` and `rehearse --end`. A service continues the undo if this command is killed. */
-export async function runUndo(flags: Command['flags']): Promise<void> {
+export async function runUndo(flags: UndoFlags): Promise<void> {
   const signal = interruptSignal(
     'the command was interrupted: repeat it to follow or finish the undo',
   );

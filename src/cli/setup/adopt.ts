@@ -6,7 +6,7 @@ import type { Config } from '../../config/options.ts';
 import { startCommand } from '../../config/systemd.ts';
 import type { AdoptReport, AdoptRequest } from '../../modes/commands.ts';
 import { commandIn, modeOf } from '../modes.ts';
-import { addOptions, parseClusterId, settingsOf } from '../options/command-options.ts';
+import { addOptions, type Flags, parseClusterId, settingsOf } from '../options/command-options.ts';
 import {
   interruptSignal,
   preferPlainLog,
@@ -28,11 +28,7 @@ cluster without a leader. The next \`run\` replaces its data; until then, \`leav
 
 Exit code 0: adopted, or ready in a dry run; 3: refused or rolled back, with the reason in the output.`;
 
-interface AdoptFlags extends AdoptRequest {
-  readonly dryRun?: boolean;
-  readonly yes?: boolean;
-  readonly json?: boolean;
-}
+interface AdoptFlags extends Flags, AdoptRequest {}
 
 export function adoptCommand(parent: Command): void {
   addOptions(parent.command('adopt'), 'run')
@@ -43,7 +39,7 @@ export function adoptCommand(parent: Command): void {
     .option('--yes', 'do not ask for confirmation')
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
-    .action(async (flags: Record<string, unknown> & AdoptFlags) => {
+    .action(async (flags: AdoptFlags) => {
       preferPlainLog(flags);
       const loaded = settingsOf(flags);
       const { config } = loaded;

@@ -43,12 +43,8 @@ To resume an interrupted bootstrap, run the same command again (omit --snapshot-
 exists). Afterwards, \`etcd-syncer run\` with the same data directory continues from where it finished.`;
 
 interface BootstrapFlags extends StandbyFlags {
-  readonly snapshot?: string;
   readonly fromSource?: boolean;
   readonly snapshotOut?: string;
-  readonly clusterId?: bigint;
-  readonly dryRun?: boolean;
-  readonly json?: boolean;
 }
 
 export function bootstrapCommand(parent: Command): void {
@@ -85,7 +81,7 @@ export function bootstrapCommand(parent: Command): void {
     )
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
-    .action(async (options: Record<string, unknown> & BootstrapFlags) => {
+    .action(async (options: BootstrapFlags) => {
       limitHeapGrowth();
       const config = await loadKeyConfig(options);
       commandIn(config, 'bootstrap');

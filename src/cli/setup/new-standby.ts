@@ -3,16 +3,16 @@ import { printable } from '../../base/util/printable.ts';
 import type { Config } from '../../config/options.ts';
 import type { NewStandbyReport } from '../../modes/commands.ts';
 import { commandIn } from '../modes.ts';
+import type { Flags } from '../options/command-options.ts';
 import { printResult, stopOnSignal } from '../terminal/command-io.ts';
 import { restoreCommands, runCommandOf, type StandbyMember } from '../terminal/shell-commands.ts';
 
-export interface StandbyFlags {
+export interface StandbyFlags extends Flags {
   readonly snapshot?: string;
   readonly clusterId?: bigint;
   readonly standbyOut?: string;
   readonly initialCluster?: readonly StandbyMember[];
   readonly standbyRevision?: number;
-  readonly json?: boolean;
 }
 
 /**
@@ -22,7 +22,7 @@ export interface StandbyFlags {
  */
 export async function buildNewStandby(
   config: Config,
-  flags: Record<string, unknown> & StandbyFlags,
+  flags: StandbyFlags,
   logger: Logger,
 ): Promise<void> {
   const { snapshot, standbyOut: out = '' } = flags;

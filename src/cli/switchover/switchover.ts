@@ -7,7 +7,7 @@ import {
   type ActiveSwitchover,
   activeSwitchover,
 } from '../../server/status/text/switchover-text.ts';
-import { addOptions } from '../options/command-options.ts';
+import { addOptions, type Flags } from '../options/command-options.ts';
 import { postAndWait } from '../service/long-request.ts';
 import { openOperationServer } from '../service/operation-server.ts';
 import { findSimultaneous } from '../service/simultaneous.ts';
@@ -42,12 +42,9 @@ progress, this command follows it instead of starting another. Ctrl-C rolls it b
 Exit code 0: switched over, ready in a dry run, or rolled back by --abort; 3: not ready, refused or rolled back,
 with the reason in the output.`;
 
-interface SwitchoverFlags {
-  readonly dryRun?: boolean;
-  readonly yes?: boolean;
+interface SwitchoverFlags extends Flags {
   readonly abort?: boolean;
   readonly force?: boolean;
-  readonly json?: boolean;
 }
 
 /** The output of --json. */
@@ -74,7 +71,7 @@ export function switchoverCommand(parent: Command): void {
     )
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
-    .action(async (flags: Record<string, unknown> & SwitchoverFlags) => {
+    .action(async (flags: SwitchoverFlags) => {
       preferPlainLog(flags);
       await using server = await openOperationServer(flags, 'switchover');
       const running = server.client;
