@@ -8,7 +8,7 @@ import { printable } from '../../base/util/printable.ts';
 import { otherSide } from '../../clusters/primary/decide.ts';
 import { PairAccess } from '../../clusters/primary/pair-access.ts';
 import { readCluster } from '../../clusters/primary/read.ts';
-import { type Context, contextOf } from '../../config/context.ts';
+import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { modeOf } from '../modes.ts';
@@ -16,10 +16,10 @@ import { addOptions, configOf } from '../options/command-options.ts';
 import { isKitFile } from '../options/kit-file.ts';
 import { readService } from '../service/running-service.ts';
 import {
+  commandContext,
   interruptSignal,
   preferPlainLog,
   printNote,
-  stderrLogger,
 } from '../terminal/command-io.ts';
 import { printGeneral } from '../terminal/print.ts';
 import { assessReach, asWrongCluster, canTakeOver, type FenceReach } from './assess-reach.ts';
@@ -61,7 +61,7 @@ export function fenceCommand(parent: Command): void {
     .action(async (options: Record<string, unknown>) => {
       preferPlainLog({});
       const config = configOf(options);
-      const context = contextOf(config, stderrLogger(config));
+      const context = commandContext(config);
       if (options.stopWrites === true) await stopOldPrimary(context);
       else await (options.test === true ? test(context) : print(context, options));
     });

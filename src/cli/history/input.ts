@@ -7,7 +7,7 @@ import { printable } from '../../base/util/printable.ts';
 import { required } from '../../base/util/required.ts';
 import { formatEntries, formatSeconds } from '../../base/util/units.ts';
 import { unlessMissing } from '../../base/util/unless-missing.ts';
-import { type Context, contextOf } from '../../config/context.ts';
+import type { Context } from '../../config/context.ts';
 import { modeFacts } from '../../config/mode-facts.ts';
 import type { Config } from '../../config/options.ts';
 import type { Uncertainty } from '../../history/replay/carried.ts';
@@ -37,7 +37,7 @@ import {
   type LiveCluster,
   namesCluster,
 } from '../pair/live-cluster.ts';
-import { cleanUpSignal, printNote, stderrLogger } from '../terminal/command-io.ts';
+import { cleanUpSignal, commandContext, printNote } from '../terminal/command-io.ts';
 import { print } from '../terminal/print.ts';
 import { downloadCluster } from './download.ts';
 import { endpointsOf, type InputFlags } from './flags.ts';
@@ -131,7 +131,7 @@ async function withInput<T>(
   work: Work<T>,
   needs: Needs,
 ): Promise<T> {
-  const context = contextOf(config, stderrLogger(config));
+  const context = commandContext(config);
   const endpoints = endpointsOf(flags);
   const isLive = needs.cluster || flags.fromCluster === true || endpoints !== undefined;
   // `undo` writes, which needs a quorum.

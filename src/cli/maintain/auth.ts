@@ -9,7 +9,7 @@ import { commandInAnyMode, modeOf } from '../modes.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
 import { warnOfUnfinished } from '../pair/unfinished.ts';
 import { ActiveInstance } from '../service/active-instance.ts';
-import { stderrLogger } from '../terminal/command-io.ts';
+import { commandContext, stderrLogger } from '../terminal/command-io.ts';
 import { print } from '../terminal/print.ts';
 
 const EXAMPLES = `
@@ -43,8 +43,7 @@ export function authCommand(parent: Command): void {
     .description('mark a held change as resolved after making it manually at the standby')
     .argument('<subject>', 'a user name, `role:NAME` or `auth`, as printed by `auth held`')
     .action(async (subject: string, options) => {
-      const config = configOf(options);
-      await warnOfUnfinished({ config, logger: stderrLogger(config) }, 'auth settle');
+      await warnOfUnfinished(commandContext(configOf(options)), 'auth settle');
       const held = await openHeld(options);
       // `auth held` prints names escaped. An exact match takes precedence over an escaped one.
       const subjects = held.items.map(item => item.subject);

@@ -13,7 +13,7 @@ import { commandIn, commandInAnyMode } from '../modes.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
 import { currentConfigOf } from '../options/current-config.ts';
 import { leaveSource } from '../pair/leave.ts';
-import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
+import { commandContext, interruptSignal } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
 import { print } from '../terminal/print.ts';
 
@@ -81,11 +81,7 @@ async function abandonMigration(config: Config, flags: { readonly yes?: boolean 
     return confirm('Delete the keys from ZooKeeper?', flags);
   };
   await using _ = await config.dataDir.lock();
-  const { own, others, saved } = await deleteCopy(
-    contextOf(config, stderrLogger(config)),
-    approve,
-    signal,
-  );
+  const { own, others, saved } = await deleteCopy(commandContext(config), approve, signal);
   print(
     process.stdout,
     `Deleted ${formatCountOf(own, 'key')} and the checkpoint, and kept ${formatCountOf(others, 'key')}. Disable the service, or its next start copies ZooKeeper again.\n`,
@@ -99,7 +95,7 @@ async function leaveBoth(config: Config, current: Config): Promise<void> {
     ? commandInAnyMode('leave --release-standby')
     : commandIn(config, 'leave --release-standby');
   const signal = interruptSignal('the release is unfinished: run the same command again');
-  const released = await releaseStandby(contextOf(config, stderrLogger(config)), signal);
+  const released = await releaseStandby(commandContext(config), signal);
   const cluster = `Cluster ${released.clusterId.toString(16)} (${printable(released.members)})`;
   for (const id of released.learners?.removed ?? [])
     print(process.stdout, `Removed learner ${id.toString(16)} from the primary.\n`);

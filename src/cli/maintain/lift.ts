@@ -1,10 +1,9 @@
 import type { Command } from 'commander';
-import { contextOf } from '../../config/context.ts';
 import type { LiftPlan } from '../../modes/commands.ts';
 import { commandIn } from '../modes.ts';
 import { addOptions } from '../options/command-options.ts';
 import { currentConfigOf } from '../options/current-config.ts';
-import { printResult, stderrLogger } from '../terminal/command-io.ts';
+import { commandContext, printResult } from '../terminal/command-io.ts';
 import { restoreCommands } from '../terminal/shell-commands.ts';
 
 const EXAMPLES = `
@@ -32,7 +31,7 @@ export function liftCommand(parent: Command): void {
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown>) => {
       const config = await currentConfigOf(options);
-      const plan = await commandIn(config, 'lift')(contextOf(config, stderrLogger(config)));
+      const plan = await commandIn(config, 'lift')(commandContext(config));
       const { state, text } = plan;
       const commands = liftCommandsOf(plan);
       const isDone = commands.save.length === 0;

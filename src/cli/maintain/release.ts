@@ -1,11 +1,10 @@
 import type { Command } from 'commander';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { printable } from '../../base/util/printable.ts';
-import { contextOf } from '../../config/context.ts';
 import type { ReleaseReport } from '../../modes/commands.ts';
 import { commandInAnyMode } from '../modes.ts';
 import { addOptions, configOf, type Flags } from '../options/command-options.ts';
-import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
+import { commandContext, interruptSignal, printResult } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
 import { detail, item, printableLines, type Text } from '../terminal/print.ts';
 
@@ -38,11 +37,7 @@ export function releaseCommand(parent: Command): void {
         return true;
       };
       const signal = interruptSignal('the release is unfinished: run the same command again');
-      const report = await commandInAnyMode('release')(
-        contextOf(config, stderrLogger(config)),
-        ask,
-        signal,
-      );
+      const report = await commandInAnyMode('release')(commandContext(config), ask, signal);
       printResult(options, report, () => reportText(report));
     });
 }

@@ -6,7 +6,7 @@ import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { ALL_MODES } from '../modes.ts';
 import { addOptions, configOf, type Flags } from '../options/command-options.ts';
 import { warnOfUnfinished } from '../pair/unfinished.ts';
-import { stderrLogger } from '../terminal/command-io.ts';
+import { commandContext } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
 import { print } from '../terminal/print.ts';
 
@@ -34,7 +34,7 @@ export function resetCommand(parent: Command): void {
       const lock = await dataDir.lock();
       try {
         if (flags.force !== true) await refuseBacklog(dataDir);
-        await warnOfUnfinished({ config, logger: stderrLogger(config) }, 'reset');
+        await warnOfUnfinished(commandContext(config), 'reset');
         const name = printable(dataDir.path);
         await confirm(`Delete the log and state in ${name}, which a failover needs?`, flags);
         await dataDir.reset(new Date());

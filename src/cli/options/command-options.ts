@@ -9,7 +9,7 @@ import { resolver } from '../../base/net/lookup.ts';
 import { printable } from '../../base/util/printable.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
 import { contextOf } from '../../config/context.ts';
-import { type GivenFlags, type LoadedConfig, loadConfig, loadSettings } from '../../config/load.ts';
+import { type GivenFlags, type LoadedConfig, loadSettings } from '../../config/load.ts';
 import { type Command, type Option, withoutSecret } from '../../config/option.ts';
 import {
   type Config,
@@ -163,9 +163,7 @@ function inputFlagsOf(flags: Record<string, unknown>): readonly string[] {
 
 /** Loads a command's configuration from the flags that commander has parsed. */
 export function configOf(options: Record<string, unknown>): Config {
-  const config = loadConfig(options as GivenFlags, process.env);
-  useStoredAddresses(config);
-  return config;
+  return settingsOf(options).config;
 }
 
 /** Like `configOf`, but also returns where each value came from. */

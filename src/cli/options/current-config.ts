@@ -1,6 +1,6 @@
 import type { Config } from '../../config/options.ts';
 import { inCurrentDirection } from '../pair/direction.ts';
-import { stderrLogger } from '../terminal/command-io.ts';
+import { commandContext } from '../terminal/command-io.ts';
 import { configOf } from './command-options.ts';
 
 /**
@@ -14,5 +14,5 @@ export async function currentConfigOf(
   complete = async (config: Config): Promise<Config> => config,
 ): Promise<Config> {
   const config = await complete(configOf(flags));
-  return await inCurrentDirection({ config, logger: stderrLogger(config) });
+  return await inCurrentDirection(commandContext(config));
 }

@@ -1,7 +1,6 @@
-import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { modeOf } from '../modes.ts';
-import { stderrLogger } from '../terminal/command-io.ts';
+import { commandContext } from '../terminal/command-io.ts';
 import { currentConfigOf } from './current-config.ts';
 
 /**
@@ -14,5 +13,5 @@ export async function loadKeyConfig(options: Record<string, unknown>): Promise<C
 
 /** Resolves the values that depend on the source, such as --prefix=auto. May connect to the source. */
 export async function completeConfig(config: Config): Promise<Config> {
-  return (await modeOf(config).completeConfig?.(contextOf(config, stderrLogger(config)))) ?? config;
+  return (await modeOf(config).completeConfig?.(commandContext(config))) ?? config;
 }

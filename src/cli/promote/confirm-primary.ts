@@ -1,11 +1,10 @@
 import { confirmPrimary } from '../../clusters/primary/confirm.ts';
-import { contextOf } from '../../config/context.ts';
 import { modeFacts } from '../../config/mode-facts.ts';
 import type { Config } from '../../config/options.ts';
 import { requireEndpoints } from '../../config/required.ts';
 import { modeOf } from '../modes.ts';
 import type { Flags } from '../options/command-options.ts';
-import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
+import { commandContext, interruptSignal, printResult } from '../terminal/command-io.ts';
 
 interface ConfirmFlags extends Flags {
   readonly clusterId?: bigint;
@@ -16,7 +15,7 @@ interface ConfirmFlags extends Flags {
 export async function confirm(config: Config, primary: bigint, flags: ConfirmFlags): Promise<void> {
   if (!modeFacts(config).leadsStandby && config.sourceEndpoints.length === 0)
     requireEndpoints('dest', config);
-  const context = contextOf(config, stderrLogger(config));
+  const context = commandContext(config);
   using access = await modeOf(config).openPair(context);
   const signal = interruptSignal('the command was interrupted');
   const { clusterId: standby, acceptLoss = false, dryRun = false } = flags;

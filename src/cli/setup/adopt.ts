@@ -1,17 +1,16 @@
 import type { Command } from 'commander';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { refuseUnsafeOptions } from '../../config/applicability.ts';
-import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { startCommand } from '../../config/systemd.ts';
 import type { AdoptReport, AdoptRequest } from '../../modes/commands.ts';
 import { commandIn, modeOf } from '../modes.ts';
 import { addOptions, type Flags, parseClusterId, settingsOf } from '../options/command-options.ts';
 import {
+  commandContext,
   interruptSignal,
   preferPlainLog,
   printResult,
-  stderrLogger,
 } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
 import { detail, item, printableLines, type Text } from '../terminal/print.ts';
@@ -51,7 +50,7 @@ export function adoptCommand(parent: Command): void {
       await modeOf(config).validateFiles(config, process.env);
 
       const question = "Replace the new standby's data with the primary's?";
-      const report = await adopt(contextOf(config, stderrLogger(config)), {
+      const report = await adopt(commandContext(config), {
         ...flags,
         confirm: plan => confirm(`${reportText(plan, config)}${question}`, flags),
         signal: interruptSignal('it was interrupted'),

@@ -1,11 +1,9 @@
 import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
 import { SyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
 import { limitHeapGrowth } from '../../base/util/heap.ts';
 import { formatCountOf } from '../../base/util/units.ts';
-import { contextOf } from '../../config/context.ts';
-import type { Config } from '../../config/options.ts';
+import type { Context } from '../../config/context.ts';
 import { requireEndpoints, requireMirrorConfig } from '../../config/required.ts';
 import type { BootstrapReport } from '../../modes/commands.ts';
 import { Server } from '../../server/server.ts';
@@ -14,7 +12,7 @@ import { commandIn } from '../modes.ts';
 import { BACKUP_HELP, defaultWorkDir, withBackup } from '../options/backup.ts';
 import { addOptions, parseClusterId, parseCount } from '../options/command-options.ts';
 import { loadKeyConfig } from '../options/load-config.ts';
-import { printResult, stderrLogger, stopOnSignal } from '../terminal/command-io.ts';
+import { commandContext, printResult, stopOnSignal } from '../terminal/command-io.ts';
 import { parseMembers } from '../terminal/shell-commands.ts';
 import { logPreflight } from './log-preflight.ts';
 import { buildNewStandby, type StandbyFlags } from './new-standby.ts';
@@ -88,16 +86,16 @@ export function bootstrapCommand(parent: Command): void {
       validateFlags(options);
       if (options.standbyOut === undefined) requireEndpoints('dest', config);
       else if (options.snapshot === undefined) requireEndpoints('source', config);
-      const logger = stderrLogger(config);
+      const context = commandContext(config);
       const { snapshot, standbyOut } = options;
       if (snapshot === undefined) {
-        await (standbyOut === undefined ? fromSource : buildNewStandby)(config, options, logger);
+        await (standbyOut === undefined ? fromSource : buildNewStandby)(context, options);
         return;
       }
       await withBackup(snapshot, { workDir: await defaultWorkDir(config) }, ({ path }) =>
         standbyOut === undefined
-          ? bootstrapFromFile(config, options, path, logger)
-          : buildNewStandby(config, { ...options, snapshot: path }, logger),
+          ? bootstrapFromFile(context, options, path)
+          : buildNewStandby(context, { ...options, snapshot: path }),
       );
     });
 }
@@ -123,15 +121,12 @@ function findFlagConflict(flags: BootstrapFlags): string | undefined {
 }
 
 async function bootstrapFromFile(
-  config: Config,
+  context: Context,
   flags: BootstrapFlags,
   snapshot: string,
-  logger: Logger,
 ): Promise<void> {
-  const bootstrap = await commandIn(config, 'bootstrap').fromSnapshot({
-    config,
-    environment: process.env,
-    logger,
+  const bootstrap = await commandIn(context.config, 'bootstrap').fromSnapshot({
+    ...context,
     snapshot,
     clusterId: flags.clusterId,
     dryRun: flags.dryRun === true,
@@ -147,12 +142,12 @@ async function bootstrapFromFile(
  * Replicates until the destination has caught up, then stops. The source's leader decides whether
  * to send a snapshot or its log.
  */
-async function fromSource(config: Config, flags: BootstrapFlags, logger: Logger): Promise<void> {
+async function fromSource(context: Context, flags: BootstrapFlags): Promise<void> {
+  const { config, logger } = context;
   await requireMirrorConfig(config, process.env);
   // Reject an existing file up front. Failing later would make the leader resend its snapshot over
   // and over.
   if (flags.snapshotOut !== undefined) await requireCreatable(flags.snapshotOut);
-  const context = contextOf(config, logger);
   const server = new Server(
     context,
     await commandIn(config, 'bootstrap').loadService(flags.snapshotOut),

@@ -4,7 +4,7 @@ import type { Finding } from '../../base/errors/finding.ts';
 import { printable } from '../../base/util/printable.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
 import { refuseUnsafeOptions } from '../../config/applicability.ts';
-import { type Context, contextOf } from '../../config/context.ts';
+import type { Context } from '../../config/context.ts';
 import { loadConfig, type LoadedConfig, loadSettings } from '../../config/load.ts';
 import { type Config, environmentName } from '../../config/options.ts';
 import { completeCommands } from '../../config/suggestions.ts';
@@ -25,7 +25,7 @@ import { commandInAnyMode, modeOf } from '../modes.ts';
 import { addOptions } from '../options/command-options.ts';
 import { completeConfig } from '../options/load-config.ts';
 import { findConfigFile, LOCAL_CONFIG } from '../pair/find/candidates.ts';
-import { preferPlainLog, stderrLogger } from '../terminal/command-io.ts';
+import { commandContext, preferPlainLog, stderrLogger } from '../terminal/command-io.ts';
 import { detail, type Line, mapLines, printGeneral } from '../terminal/print.ts';
 import { completeCommandsWith, withManualPaths } from '../terminal/runnable.ts';
 import { addVerbose, details, isVerbose } from '../terminal/verbose.ts';
@@ -186,7 +186,7 @@ async function checkAndReport(
   const isReady = findings.every(({ state }) => state !== 'error');
   const needsLift =
     isReady && !isPromoted && findings.some(({ code }) => code === 'DEST_REVISION_LOW');
-  const context = contextOf(config, stderrLogger(config));
+  const context = commandContext(config);
   // A preflight that passes has shown that the outbound connections work.
   const rules = [
     ...(isReady && !isVerbose() ? [] : outboundRules(config, facts)),

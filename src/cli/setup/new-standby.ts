@@ -1,6 +1,5 @@
-import type { Logger } from '../../base/logger.ts';
 import { printable } from '../../base/util/printable.ts';
-import type { Config } from '../../config/options.ts';
+import type { Context } from '../../config/context.ts';
 import type { NewStandbyReport } from '../../modes/commands.ts';
 import { commandIn } from '../modes.ts';
 import type { Flags } from '../options/command-options.ts';
@@ -20,27 +19,25 @@ export interface StandbyFlags extends Flags {
  * new destination cluster (the standby) is restored, and prints the commands that restore it and
  * start replication.
  */
-export async function buildNewStandby(
-  config: Config,
-  flags: StandbyFlags,
-  logger: Logger,
-): Promise<void> {
-  const { snapshot, standbyOut: out = '' } = flags;
-  const standby = await commandIn(config, 'bootstrap').buildStandby({
-    config,
-    environment: process.env,
-    logger,
+export async function buildNewStandby(context: Context, flags: StandbyFlags): Promise<void> {
+  const { snapshot, clusterId, standbyOut: out = '', standbyRevision: revision } = flags;
+  const standby = await commandIn(context.config, 'bootstrap').buildStandby({
+    ...context,
     snapshot,
-    clusterId: flags.clusterId,
+    clusterId,
     out,
-    revision: flags.standbyRevision,
+    revision,
   });
   stopOnSignal(() => standby.stop());
   const report = await standby.run();
   const restore = restoreCommands(out, flags.initialCluster);
   const run = runCommandOf(flags);
-  const clusterId = report.clusterId.toString(16);
-  const result = { file: out, ...report, clusterId, commands: { restore, run } };
+  const result = {
+    file: out,
+    ...report,
+    clusterId: report.clusterId.toString(16),
+    commands: { restore, run },
+  };
   printResult(flags, result, () => formatInstructions(out, report, restore, run));
 }
 

@@ -3,7 +3,6 @@ import type { Finding } from '../../base/errors/finding.ts';
 import { printable } from '../../base/util/printable.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import { refuseUnsafeOptions } from '../../config/applicability.ts';
-import { contextOf } from '../../config/context.ts';
 import type { LoadedConfig } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
 import { configWarnings } from '../../config/warnings.ts';
@@ -13,7 +12,12 @@ import { modeOf } from '../modes.ts';
 import { addOptions, settingsOf } from '../options/command-options.ts';
 import { isKitFile } from '../options/kit-file.ts';
 import { completeConfig } from '../options/load-config.ts';
-import { interruptSignal, preferPlainLog, stderrLogger } from '../terminal/command-io.ts';
+import {
+  commandContext,
+  interruptSignal,
+  preferPlainLog,
+  stderrLogger,
+} from '../terminal/command-io.ts';
 import { item, print, printGeneral } from '../terminal/print.ts';
 import { runnable } from '../terminal/runnable.ts';
 import { addVerbose, isVerbose } from '../terminal/verbose.ts';
@@ -101,7 +105,7 @@ async function checkEmergencyKit(
   { config }: LoadedConfig,
   onFinding: (finding: Finding) => void,
 ): Promise<Finding[]> {
-  const findings = await checkKit(contextOf(config, stderrLogger(config)));
+  const findings = await checkKit(commandContext(config));
   for (const finding of findings) onFinding(finding);
   return findings;
 }

@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { createLogger, type Logger } from '../../base/logger.ts';
 import { printable } from '../../base/util/printable.ts';
+import { type Context, contextOf } from '../../config/context.ts';
 import type { ProgramConfig } from '../../config/options/program.ts';
 import type { Config } from '../../config/options.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
@@ -46,6 +47,10 @@ export function stderrLogger(config: LogConfig): Logger {
   // Plain lines would defeat a request for JSON or for silence.
   if (config.logFormat === 'json' || config.logLevel !== 'info') sendProgressTo(logger);
   return logger;
+}
+
+export function commandContext(config: Config): Context {
+  return contextOf(config, stderrLogger(config));
 }
 
 /** Prints a command's result: `object` with --json, otherwise the human-readable `text`. */
