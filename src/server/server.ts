@@ -99,7 +99,8 @@ export class Server<M extends Mode = Mode> {
   readonly #replicated = new ReplicatedTime();
   readonly #abort = new AbortController();
   readonly #startedMs = performance.now();
-  #hasStopped = false;
+  /** Aborted when `run` ends. */
+  readonly #ended = new AbortController();
 
   /** @param host a command prints the error that ends its operation, so that is not also logged */
   constructor(
@@ -192,7 +193,7 @@ export class Server<M extends Mode = Mode> {
         freshStatus: () => this.#freshStatus(),
         withSummary: current =>
           withCompleteCommands({ ...current, summary: summaryOf(current) }, config),
-        ready: () => !this.#hasStopped && this.mode.isReady,
+        ready: () => !this.#ended.signal.aborted && this.mode.isReady,
         promoted: () => {
           const current = facts();
           const { phase, ha } = current;
@@ -220,37 +221,31 @@ export class Server<M extends Mode = Mode> {
     const sampling = setInterval(() => this.#sample(), SAMPLE_MS).unref();
     try {
       await this.#http.listen();
-      this.#certificates.start();
-      this.#blackHoles.start();
-      const lock = await config.dataDir.lock();
-      try {
-        await using _caller = await whileLocked?.();
-        await using _ = await this.#http.listenOnAdminSocket(config.dataDir);
-        await using _names = await this.#watchNames();
-        await using _workspace = this.#workspace.start();
-        await using _runningTime = await this.#runningTime.start();
-        await using _saves = this.#saves.start();
-        await using _caughtUp = this.#caughtUp.start(this.#context.logger);
-        await using _endpoints = this.#endpoints.start(this.#context);
-        await using _primary = await this.#primary.start();
-        await using _clientPorts = this.#clientPorts.start();
-        await using _loss = this.#loss.start();
-        await using _clients = await this.#clients.start();
-        await using _activeAnswer = this.#activeAnswer.start();
-        await using _history = history?.start();
-        // A promotion ends a passive instance, through which `promote` may be following it.
-        await this.#runMode().finally(() => this.#forwarder.idle(signal));
-      } finally {
-        await lock.release();
-      }
+      this.#certificates.start(this.#ended.signal);
+      this.#blackHoles.start(this.#ended.signal);
+      await using _lock = await config.dataDir.lock();
+      await using _caller = await whileLocked?.();
+      await using _ = await this.#http.listenOnAdminSocket(config.dataDir);
+      await using _names = await this.#watchNames();
+      await using _workspace = this.#workspace.start();
+      await using _runningTime = await this.#runningTime.start();
+      await using _saves = this.#saves.start();
+      await using _caughtUp = this.#caughtUp.start(this.#context.logger);
+      await using _endpoints = this.#endpoints.start(this.#context);
+      await using _primary = await this.#primary.start();
+      await using _clientPorts = this.#clientPorts.start();
+      await using _loss = this.#loss.start();
+      await using _clients = await this.#clients.start();
+      await using _activeAnswer = this.#activeAnswer.start();
+      await using _history = history?.start();
+      // A promotion ends a passive instance, through which `promote` may be following it.
+      await this.#runMode().finally(() => this.#forwarder.idle(signal));
     } catch (error) {
       if (signal.aborted && error === signal.reason) return;
       throw errors.record(toSyncerError(error));
     } finally {
-      this.#hasStopped = true;
+      this.#ended.abort();
       clearInterval(sampling);
-      this.#certificates.stop();
-      this.#blackHoles.stop();
       await this.#http.close();
       metrics.close();
     }
@@ -383,7 +378,8 @@ export class Server<M extends Mode = Mode> {
   #facts(): Status {
     const { config, errors, promotions } = this.#context;
     const modeStatus = this.mode.status();
-    const phase = promotions.current?.phase ?? (this.#hasStopped ? 'stopped' : modeStatus.phase);
+    const phase =
+      promotions.current?.phase ?? (this.#ended.signal.aborted ? 'stopped' : modeStatus.phase);
     const uptimeSeconds = Math.floor((performance.now() - this.#startedMs) / 1_000);
     const { throughput } = this.#recorder;
     const common = buildStatus(phase, uptimeSeconds, errors.recent, modeStatus, config, throughput);

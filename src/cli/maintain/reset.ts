@@ -31,17 +31,13 @@ export function resetCommand(parent: Command): void {
       const config = configOf(flags);
       const { dataDir } = config;
       requireDataDir(dataDir);
-      const lock = await dataDir.lock();
-      try {
-        if (flags.force !== true) await refuseBacklog(dataDir);
-        await warnOfUnfinished(commandContext(config), 'reset');
-        const name = printable(dataDir.path);
-        await confirm(`Delete the log and state in ${name}, which a failover needs?`, flags);
-        await dataDir.reset(new Date());
-        print(process.stdout, `Emptied ${name}. Its history and saved data were kept.\n`);
-      } finally {
-        await lock.release();
-      }
+      await using _lock = await dataDir.lock();
+      if (flags.force !== true) await refuseBacklog(dataDir);
+      await warnOfUnfinished(commandContext(config), 'reset');
+      const name = printable(dataDir.path);
+      await confirm(`Delete the log and state in ${name}, which a failover needs?`, flags);
+      await dataDir.reset(new Date());
+      print(process.stdout, `Emptied ${name}. Its history and saved data were kept.\n`);
     });
 }
 

@@ -30,8 +30,6 @@ interface BlackHoleWatchOptions {
  */
 export class BlackHoleWatch {
   readonly #options: BlackHoleWatchOptions;
-  readonly #stopped = new AbortController();
-  #timer: NodeJS.Timeout | undefined;
   #wasFailing = false;
   #nextProbeMs = 0;
 
@@ -39,24 +37,21 @@ export class BlackHoleWatch {
     this.#options = options;
   }
 
-  start(): void {
-    this.#timer = setInterval(() => void this.#check(), CHECK_MS).unref();
-  }
-
-  stop(): void {
-    clearInterval(this.#timer);
-    this.#stopped.abort();
+  /** Probes until the signal is aborted. */
+  start(signal: AbortSignal): void {
+    const timer = setInterval(() => void this.#check(signal), CHECK_MS).unref();
+    signal.addEventListener('abort', () => clearInterval(timer));
   }
 
   /** Never rejects. */
-  async #check(): Promise<void> {
+  async #check(signal: AbortSignal): Promise<void> {
     const { status, probes, errors, logger } = this.#options;
     try {
       const wasFailing = this.#wasFailing;
       this.#wasFailing = isFailing(status(), Date.now());
       if (!(wasFailing && this.#wasFailing) || performance.now() < this.#nextProbeMs) return;
       this.#nextProbeMs = performance.now() + PROBE_INTERVAL_MS;
-      const { error } = await probePaths(await probes(), this.#stopped.signal);
+      const { error } = await probePaths(await probes(), signal);
       if (error !== undefined) errors.report(error);
     } catch (error) {
       logger.warn({ reason: errorText(error) }, 'could not test the network for an MTU black hole');

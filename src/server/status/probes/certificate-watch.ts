@@ -48,7 +48,6 @@ export class CertificateWatch {
    * readable.
    */
   #files: readonly CertificateExpiry[] = [];
-  #timer: NodeJS.Timeout | undefined;
   /** When the next warning is due. The preflight checks give the first one at start-up. */
   #nextWarningMs = Date.now() + WARN_INTERVAL_MS;
 
@@ -56,14 +55,11 @@ export class CertificateWatch {
     this.#options = options;
   }
 
-  start(): void {
+  /** Checks until the signal is aborted. */
+  start(signal: AbortSignal): void {
     void this.check(Date.now());
-    this.#timer = setInterval(() => void this.check(Date.now()), FILE_CHECK_MS);
-    this.#timer.unref();
-  }
-
-  stop(): void {
-    clearInterval(this.#timer);
+    const timer = setInterval(() => void this.check(Date.now()), FILE_CHECK_MS).unref();
+    signal.addEventListener('abort', () => clearInterval(timer));
   }
 
   /** Updates the metrics, and logs any warnings that are due. Never rejects. */
