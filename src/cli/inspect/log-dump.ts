@@ -6,11 +6,16 @@ import { describeEntry } from '../../etcd/wire/describe.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import { lockDirectory } from '../../storage/log/lock.ts';
 import { SegmentedLog } from '../../storage/log/segmented-log.ts';
-import { addOptions, parseCount } from '../options/command-options.ts';
+import { addOptions, type Flags, parseCount } from '../options/command-options.ts';
 import { currentConfigOf } from '../options/current-config.ts';
 import { print } from '../terminal/print.ts';
 
 const READ_BYTES = 1024 * 1024;
+
+interface DumpFlags extends Flags {
+  readonly from?: number;
+  readonly to?: number;
+}
 
 export function logDumpCommand(parent: Command): void {
   const log = parent.command('log').description('inspect the local log');
@@ -28,28 +33,18 @@ export function logDumpCommand(parent: Command): void {
       '\nExample:\n  etcd-syncer log dump --data-dir=/var/lib/etcd-syncer --from=1200 --to=1300\n  etcd-syncer log dump --from-wal=/var/lib/etcd --from=1200',
     )
     .action(async options => {
-      if (options.fromWal !== undefined) {
-        await dumpWal(options.fromWal, options.from, options.to, options.json === true);
-        return;
-      }
+      if (options.fromWal !== undefined) return await dumpWal(options.fromWal, options);
       const { dataDir } = await currentConfigOf(options);
       const clusterId = await dataDir.clusterId();
       if (clusterId === undefined)
         throw new SyncerError('DATA_DIR', `${dataDir} contains no log: check --data-dir`);
       await using _ = await lockDirectory(dataDir.root.path);
       const localLog = await SegmentedLog.open({ dir: dataDir.log, clusterId });
-      await dump(localLog, options.from, options.to, options.json === true).finally(() =>
-        localLog.close(),
-      );
+      await dump(localLog, options).finally(() => localLog.close());
     });
 }
 
-async function dump(
-  log: SegmentedLog,
-  from: number | undefined,
-  to: number | undefined,
-  json: boolean,
-): Promise<void> {
+async function dump(log: SegmentedLog, { from, to, json = false }: DumpFlags): Promise<void> {
   const last = Math.min(to ?? log.lastIndex, log.lastIndex);
   for (let next = Math.max(from ?? 0, log.base.index + 1); next <= last;) {
     for (const entry of await log.read(next, last, READ_BYTES)) {
@@ -63,12 +58,7 @@ async function dump(
  * Prints entries from an etcd member's WAL. Those beyond the commit index that the member recorded
  * are flagged, since they may be uncommitted.
  */
-async function dumpWal(
-  dir: string,
-  from: number | undefined,
-  to: number | undefined,
-  json: boolean,
-): Promise<void> {
+async function dumpWal(dir: string, { from, to, json = false }: DumpFlags): Promise<void> {
   const wal = await WalDirectory.open(dir);
   for await (const entry of wal.entries(from, to))
     printEntry(entry, json, entry.index <= wal.commit);
