@@ -6,8 +6,7 @@ import {
   failbackOf,
   hasOutcome,
 } from '../../server/status/text/failback-text.ts';
-import type { Output, Polled, Polling } from '../service/follow.ts';
-import { followAttempt } from '../service/follow-attempt.ts';
+import { followAttempt, type Following, type Polled, type Polling } from '../service/follow.ts';
 
 const POLLING: Polling = {
   intervalMs: 200,
@@ -16,18 +15,11 @@ const POLLING: Polling = {
     `${reason}: the failback resumes when etcd-syncer starts; repeat this command to follow it`,
 };
 
-interface Following {
-  readonly signal: AbortSignal;
-  /** Ends the following before the failback has an outcome. */
-  readonly isPast?: (failback: FailbackStatus) => boolean;
-  readonly output?: Output;
-}
-
 /** Prints each step of a failback from `first` on, and returns its last status. */
 export async function followFailback(
   running: Polled,
   first: FailbackStatus,
-  { isPast, ...options }: Following,
+  options: Pick<Following<FailbackStatus>, 'signal' | 'isPast' | 'output'>,
 ): Promise<FailbackStatus> {
   if (hasOutcome(first)) return first;
   return await followAttempt(running, {
@@ -35,7 +27,6 @@ export async function followFailback(
     ...options,
     describe: describeFailbackStep,
     attemptOf: status => status && sameFailback(status, first),
-    ...(isPast && { isPast }),
   });
 }
 

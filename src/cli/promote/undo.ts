@@ -6,8 +6,7 @@ import { describeUndoStep, type UndoStatus } from '../../status/rehearsal-status
 import { UNDO_PATHS } from '../../server/operations/api.ts';
 import type { Status } from '../../server/status/status.ts';
 import type { Flags } from '../options/command-options.ts';
-import { isCopying, StepPrinter } from '../service/follow.ts';
-import { followAttempt } from '../service/follow-attempt.ts';
+import { followAttempt, isCopying, StepPrinter } from '../service/follow.ts';
 import { postAndWait } from '../service/long-request.ts';
 import {
   type OperationServer,

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { hasTimedOut } from '../../base/http/client.ts';
 import { startTask, type Task } from '../../base/tasks.ts';
@@ -8,6 +9,7 @@ import type { Status } from '../../server/status/status.ts';
 import { fetchStatus } from '../inspect/status.ts';
 import { printGeneral } from '../terminal/print.ts';
 import { ServiceTasks } from '../terminal/progress.ts';
+import type { Screen } from '../terminal/screen.ts';
 import type { ActiveInstance } from './active-instance.ts';
 
 const INTERVAL_GROWTH = 1.02;
@@ -31,10 +33,6 @@ export interface Polling {
 }
 
 export type Polled = Pick<RunningSyncer, 'call'> & Partial<Pick<ActiveInstance, 'findSuccessor'>>;
-
-export interface Output {
-  write(text: string): unknown;
-}
 
 /**
  * Follows an operation of the running etcd-syncer: polls /status until `onPoll` returns a result.
@@ -87,12 +85,12 @@ const STALL_MS = 5_000;
 
 /** Prints an operation's steps. The latest is also a task, so that a long one shows its duration. */
 export class StepPrinter implements Disposable {
-  readonly #output: Output;
+  readonly #output: Screen;
   #shown: string | undefined;
   #task: Task | undefined;
   #latest = { step: '', text: '', sinceMs: 0 };
 
-  constructor(output: Output) {
+  constructor(output: Screen) {
     this.#output = output;
   }
 
@@ -116,4 +114,50 @@ export class StepPrinter implements Disposable {
   [Symbol.dispose](): void {
     this.#task?.[Symbol.dispose]();
   }
+}
+
+/** What /status says about an attempt at any operation. */
+interface AttemptView {
+  readonly step: string;
+  readonly waiting_for?: string | undefined;
+  readonly interrupted?: boolean | undefined;
+  readonly error?: { readonly code: string; readonly message: string } | undefined;
+}
+
+export interface Following<Attempt> extends Polling {
+  /**
+   * Finds the attempt in the status, which is undefined while the process is unreachable. Returns
+   * undefined to keep waiting, and throws if the attempt is gone.
+   *
+   * @param show prints why there is no attempt to show
+   */
+  readonly attemptOf: (
+    status: Status | undefined,
+    show: (text: string) => void,
+  ) => Attempt | undefined | Promise<Attempt | undefined>;
+  /** Describes a step that is in progress, with what it waits for. */
+  readonly describe: (attempt: Attempt) => string;
+  /** Ends the following before the attempt has an outcome. */
+  readonly isPast?: (attempt: Attempt) => boolean;
+  readonly output?: Screen;
+}
+
+/**
+ * Prints each step of an operation, and returns its attempt once that is completed or rolled back.
+ * Throws the error that has left it unfinished, if one has.
+ */
+export async function followAttempt<Attempt extends AttemptView>(
+  running: Polled,
+  { attemptOf, describe, isPast, output = process.stderr, ...polling }: Following<Attempt>,
+): Promise<Attempt> {
+  using steps = new StepPrinter(output);
+  return await follow(running, polling, async status => {
+    const attempt = await attemptOf(status, text => steps.show(text));
+    if (attempt === undefined) return undefined;
+    const { step, interrupted, error } = attempt;
+    if (interrupted && error) throw new SyncerError(error.code as ErrorCode, error.message);
+    if (step === 'completed' || step === 'rolled-back' || isPast?.(attempt)) return attempt;
+    steps.showWaiting(describe({ ...attempt, waiting_for: undefined }), describe(attempt));
+    return undefined;
+  });
 }

@@ -9,9 +9,9 @@ import {
   describeSwitchoverStep,
   ROLLBACK_SUSPENDED,
 } from '../../server/status/text/switchover-text.ts';
-import type { Output, Polled, Polling } from '../service/follow.ts';
-import { followAttempt } from '../service/follow-attempt.ts';
+import { followAttempt, type Polled, type Polling } from '../service/follow.ts';
 import { describeActiveInstance } from '../service/target.ts';
+import type { Screen } from '../terminal/screen.ts';
 import type { SwitchoverEnd } from './report.ts';
 
 const POLLING: Polling = {
@@ -41,7 +41,7 @@ export async function followSwitchover(
   running: Polled,
   followed: Followed,
   interrupted: AbortSignal,
-  output: Output = process.stderr,
+  output: Screen = process.stderr,
 ): Promise<SwitchoverEnd> {
   let hasAborted = false;
   const { step, seconds, error } = await followAttempt<Progress>(running, {
