@@ -256,7 +256,7 @@ test('every etcd client comes from src/clusters', () => {
 
 test('commands get their options in the current direction', () => {
   const exceptions = {
-    loadOptions: ['options/command-options', 'options/current-config'],
+    loadOptions: ['options/command-options', 'options/load-config'],
     callTheService: [
       'service/running-service',
       'service/target',

@@ -1,6 +1,6 @@
 import { PassThrough } from 'node:stream';
 import { expect, test } from 'vitest';
-import { confirmPlanned } from '../../src/cli/promote/confirm-planned.ts';
+import { confirmPlanned } from '../../src/cli/promote/last-chance.ts';
 import { wouldCloseIssues } from '../../src/promotion/issues.ts';
 import { failoverWith } from '../../src/promotion/options.ts';
 import type { PromotionStatus } from '../../src/promotion/types.ts';

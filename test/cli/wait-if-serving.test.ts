@@ -1,6 +1,6 @@
 import { PassThrough } from 'node:stream';
 import { expect, test } from 'vitest';
-import { waitIfServing } from '../../src/cli/promote/wait-if-serving.ts';
+import { waitIfServing } from '../../src/cli/promote/last-chance.ts';
 import type { PromotionRequest, PromotionStatus } from '../../src/promotion/types.ts';
 
 /** Returns what was printed. The operator interrupts as soon as there is any output. */

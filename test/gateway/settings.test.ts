@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { createLogger } from '../../src/base/logger.ts';
-import { isGatewayDirectory } from '../../src/cli/pair/find/gateway-directory.ts';
+import { isGatewayDirectory } from '../../src/cli/pair/find/candidates.ts';
 import { type GivenFlags, loadConfig } from '../../src/config/load.ts';
 import { loginFor, refuseOwnAddress, validateSettings } from '../../src/gateway/settings.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';

@@ -5,12 +5,18 @@ import { type Side, SIDES } from '../../base/model/side.ts';
 import { resolver } from '../../base/net/lookup.ts';
 import { reach, type TcpAddress, tcpAddressOf, tryConnect } from '../../base/net/reach.ts';
 import { printable } from '../../base/util/printable.ts';
+import { completeEtcdctl } from '../../clusters/etcdctl-commands.ts';
 import { otherSide } from '../../clusters/primary/decide.ts';
 import { PairAccess } from '../../clusters/primary/pair-access.ts';
 import { readCluster } from '../../clusters/primary/read.ts';
+import { decideRoles } from '../../clusters/primary/roles.ts';
 import type { Context } from '../../config/context.ts';
+import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { findRoleObjection } from '../../old-source/write-fence/decide.ts';
+import { stopWrites } from '../../old-source/write-fence/stop-writes.ts';
+import { LIFT_WRITE_FENCE } from '../../status/old-source-status.ts';
 import { modeOf } from '../modes.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
 import { isKitFile } from '../options/kit-file.ts';
@@ -21,10 +27,11 @@ import {
   preferPlainLog,
   printNote,
 } from '../terminal/command-io.ts';
-import { printGeneral } from '../terminal/print.ts';
+import { print, printGeneral } from '../terminal/print.ts';
 import { assessReach, asWrongCluster, canTakeOver, type FenceReach } from './assess-reach.ts';
 import { chooseFenced, fenceRules, PROBE_ERRORS, PROBE_PORT, TABLE } from './rules.ts';
-import { stopOldPrimary } from './stop-writes.ts';
+
+const STOP_WRITES_MS = 60_000;
 
 const EXIT_NOT_FENCED = 3;
 const READ_MS = 3_000;
@@ -63,11 +70,11 @@ export function fenceCommand(parent: Command): void {
       const config = configOf(options);
       const context = commandContext(config);
       if (options.stopWrites === true) await stopOldPrimary(context);
-      else await (options.test === true ? test(context) : print(context, options));
+      else await (options.test === true ? test(context) : printRules(context, options));
     });
 }
 
-async function print(context: Context, options: Record<string, unknown>): Promise<void> {
+async function printRules(context: Context, options: Record<string, unknown>): Promise<void> {
   const { config } = context;
   const [pair, service] = await Promise.all([
     modeOf(config).readPair(context, interruptSignal('the command was interrupted')),
@@ -170,4 +177,35 @@ async function probe(address: TcpAddress): Promise<FenceReach> {
   if (result !== 'refused') return result;
   const outcome = await tryConnect(address, PROBE_PORT);
   return PROBE_ERRORS.includes(outcome) ? 'fenced' : 'refused';
+}
+
+/** `fence --stop-writes`: the operator's word replaces the evidence that the old primary is not in use. */
+async function stopOldPrimary(context: Context): Promise<void> {
+  const { config } = context;
+  if (config.source === 'zookeeper' || !keyFilterOf(config).isIdentity)
+    throw refusal('this pair does not cover a whole etcd cluster');
+  const signal = interruptSignal('the command was interrupted: see `etcd-syncer status`');
+  const roles = decideRoles(await modeOf(config).readPair(context, signal));
+  if (roles.kind === 'unknown') throw refusal(roles.reason);
+  if (roles.kind === 'paired') throw refusal('the standby has not been promoted');
+  using access = await modeOf(config).openPair(context);
+  const { checkpointPrefix } = config;
+  const stop = (old: EtcdClient, promoted: EtcdClient): Promise<string | undefined> =>
+    stopWrites({ old, promoted, checkpointPrefix, findObjection: findRoleObjection });
+  const objection = await access.use(
+    otherSide(roles.primary),
+    old => access.use(roles.primary, promoted => stop(old, promoted), signal, STOP_WRITES_MS),
+    signal,
+    STOP_WRITES_MS,
+  );
+  if (objection !== undefined) throw refusal(objection);
+  const text = `Stopped the writes of the old primary, cluster ${roles.record.standby.toString(16)}. To allow them again, run ${LIFT_WRITE_FENCE}.\n`;
+  print(process.stdout, completeEtcdctl(text, config, roles.primary === 'source'));
+}
+
+function refusal(reason: string): SyncerError {
+  return new SyncerError(
+    'PROMOTE_FENCE_FAILED',
+    `the old primary's writes were not stopped: ${reason}`,
+  );
 }

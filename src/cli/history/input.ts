@@ -29,7 +29,7 @@ import { readTimelines } from '../../history/restore/inherited-base.ts';
 import { hashPasswords } from '../../learner/node/hash-passwords.ts';
 import { minLeaseTtlOf } from '../../learner/node/source-versions.ts';
 import { type Backup, defaultWorkDir, withBackup } from '../options/backup.ts';
-import { currentConfigOf } from '../options/current-config.ts';
+import { currentConfigOf } from '../options/load-config.ts';
 import {
   describeCluster,
   findCluster,

@@ -16,7 +16,7 @@ import { ValueFile } from '../../history/undo/value-file.ts';
 import { openSave, type Save } from '../../old-source/conflicts/folder.ts';
 import { type PutBackPlan, planPutBack } from '../../undo-saved/plan.ts';
 import { defaultWorkDir } from '../options/backup.ts';
-import { currentConfigOf } from '../options/current-config.ts';
+import { currentConfigOf } from '../options/load-config.ts';
 import { describeCluster, findCluster, namesCluster } from '../pair/live-cluster.ts';
 import { findTarget } from '../pair/saved-target.ts';
 import { cleanUpSignal, printLines, stderrLogger } from '../terminal/command-io.ts';

@@ -6,16 +6,18 @@ import { required } from '../../base/util/required.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { DEFAULT_ROOT, namespaceKey } from '../../history/kubernetes.ts';
+import { listHistory } from '../../history/list.ts';
 import { ALWAYS } from '../../history/selection.ts';
 import type { Action, KeyAction } from '../../history/undo/decide.ts';
 import { Undo } from '../../history/undo/undo.ts';
 import { isOriginOf } from '../pair/live-cluster.ts';
-import { permitPlan } from '../pair/undo-mapping.ts';
-import { printLines } from '../terminal/command-io.ts';
+import { isOwnKey, permitPlan } from '../pair/undo-mapping.ts';
+import { printLines, printNote } from '../terminal/command-io.ts';
 import { wrapLines } from '../terminal/print.ts';
 import { CommandLine } from './command-line.ts';
 import { addConnectionOptions } from './connection.ts';
-import { describeLag, withHistory } from './input.ts';
+import { describeLag, type HistoryInput, withHistory } from './input.ts';
+import { textLines } from './report.ts';
 import {
   formatRevisions,
   hasSelection,
@@ -30,7 +32,12 @@ import { addUndoFlags, type UndoFlags } from './undo-flags.ts';
 import { backupOf, type Planned, readPlan, type UndoInput } from './undo-input.ts';
 import { planLines, resultLines, type UndoReport, undoJson } from './undo-report.ts';
 import { undoSaved } from './undo-saved.ts';
-import { refuseWithoutSelection } from './undo-unselected.ts';
+
+const RECENT_REVISIONS = 10;
+
+const SELECT =
+  'Select the writes to take back with --revisions, --since, --deletes, --key, --prefix or --namespace. `etcd-syncer history` lists them all';
+const END_REHEARSAL = '`etcd-syncer rehearse --end`';
 
 /** These lose a value that the cluster has now. */
 const DESTRUCTIVE: readonly Action[] = ['revert', 'delete'];
@@ -192,4 +199,42 @@ function applyCommandOf(line: CommandLine, { given, scope, plan, backup }: Plann
       ? line.without('--since', '--until').set('--revisions', formatRevisions(revisions))
       : line;
   return String(exact.without('--dry-run').set('--apply'));
+}
+
+/**
+ * Answers `undo` without a selection with the latest writes and CONFIG_INVALID. It makes no plan,
+ * since that would revert everything, and the operator may have meant to end a rehearsal.
+ */
+async function refuseWithoutSelection(flags: UndoFlags): Promise<never> {
+  let hasRehearsal = false;
+  const list = async (input: HistoryInput): Promise<void> => {
+    hasRehearsal = input.cluster?.hasRehearsal === true;
+    if (!flags.json) await printLines(await recentLines(input));
+  };
+  await withHistory(flags, list, { cluster: true }).catch((error: unknown) => {
+    if (!(error instanceof SyncerError) || error.code === 'INTERRUPTED') throw error;
+    printNote(`could not list the recent writes: ${error.message}`);
+  });
+  // A rehearsal's test may have deleted the keys that tell of it.
+  const text = hasRehearsal
+    ? `the standby is in a rehearsal. To end it, run ${END_REHEARSAL}.\nThis command has another purpose, and needs a selection. ${SELECT}`
+    : `nothing is selected. ${SELECT}.\nTo end a rehearsal, run ${END_REHEARSAL} instead. \`etcd-syncer promote --undo\` takes back a promotion`;
+  throw new SyncerError('CONFIG_INVALID', text);
+}
+
+async function recentLines(input: HistoryInput): Promise<string[]> {
+  const { cluster, workspace, context } = input;
+  const last = input.timelines.at(-1);
+  // The history ends with a promotion.
+  const { timelines } =
+    cluster && last && !isOriginOf(cluster, last) ? await input.readCluster() : input;
+  const from = Math.max(0, (cluster?.revision ?? 0) - RECENT_REVISIONS + 1);
+  const selection = { revisions: { ...ALWAYS, from } };
+  const entries: string[][] = [];
+  for await (const item of listHistory(timelines, selection, workspace)) {
+    if (item.kind !== 'entry' || item.writes.every(({ key }) => isOwnKey(context.config, key)))
+      continue;
+    if (entries.push([...textLines(item, {})]) > RECENT_REVISIONS) entries.shift();
+  }
+  return entries.length === 0 ? [] : ['The most recent writes:', ...entries.flat()];
 }

@@ -7,7 +7,7 @@ import type { Entry } from '../../etcd/wire/types.ts';
 import { lockDirectory } from '../../storage/log/lock.ts';
 import { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import { addOptions, type Flags, parseCount } from '../options/command-options.ts';
-import { currentConfigOf } from '../options/current-config.ts';
+import { currentConfigOf } from '../options/load-config.ts';
 import { print } from '../terminal/print.ts';
 
 const READ_BYTES = 1024 * 1024;

@@ -23,7 +23,7 @@ import { type Terminal, wrap } from '../../server/status/text/text-layout.ts';
 import { lastErrorFile } from '../../storage/data-dir/last-error.ts';
 import { addOptions, configOf, type Flags } from '../options/command-options.ts';
 import { isKitFile } from '../options/kit-file.ts';
-import { isGatewayDirectory } from '../pair/find/gateway-directory.ts';
+import { isGatewayDirectory } from '../pair/find/candidates.ts';
 import { fetchLocalGateway, isServiceHost, noGatewayError } from '../pair/find/gateways.ts';
 import { fetchOwnStatus } from '../pair/own-service.ts';
 import {

@@ -11,7 +11,7 @@ import type { Config } from '../../config/options.ts';
 import type { CopyCounts } from '../../modes/commands.ts';
 import { commandIn, commandInAnyMode } from '../modes.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
-import { currentConfigOf } from '../options/current-config.ts';
+import { currentConfigOf } from '../options/load-config.ts';
 import { leaveSource } from '../pair/leave.ts';
 import { commandContext, interruptSignal } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';

@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import type { LiftPlan } from '../../modes/commands.ts';
 import { commandIn } from '../modes.ts';
 import { addOptions } from '../options/command-options.ts';
-import { currentConfigOf } from '../options/current-config.ts';
+import { currentConfigOf } from '../options/load-config.ts';
 import { commandContext, printResult } from '../terminal/command-io.ts';
 import { restoreCommands } from '../terminal/shell-commands.ts';
 

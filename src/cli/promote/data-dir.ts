@@ -12,10 +12,10 @@ import {
 import { Server } from '../../server/server.ts';
 import { modeOf } from '../modes.ts';
 import { completeConfig } from '../options/load-config.ts';
+import { inCurrentDirection } from '../pair/direction.ts';
 import { describeActiveInstance } from '../service/target.ts';
 import { hasPlainLog } from '../terminal/command-io.ts';
 import type { PromotionMethod } from './fence.ts';
-import { withoutLostFiles } from './lost-files.ts';
 import type { PromotionPrinter } from './promotion-printer.ts';
 import { statusToReport } from './report.ts';
 
@@ -23,6 +23,22 @@ const POLL_MS = 50;
 const UNFINISHED = 'interrupted before the promotion had finished: run the same command again';
 const WITHOUT_DATA_DIR =
   "the data directory has writes from another history: to keep the standby's data, run `etcd-syncer promote --accept-loss --standby-only`";
+
+type FileOption = keyof Config & `${string}${'Cacert' | 'Cert' | 'Key' | 'File'}`;
+
+/** Files that work only together, and the options that depend on them. */
+const CREDENTIALS: readonly (readonly [files: readonly FileOption[], others?: Partial<Config>])[] =
+  [
+    [['sourceCacert', 'sourceCert', 'sourceKey']],
+    [['destCacert', 'destCert', 'destKey']],
+    [['sourcePasswordFile'], { sourceUser: undefined }],
+    [['destPasswordFile'], { destUser: undefined }],
+    [
+      ['peerTrustedCaFile', 'peerCertFile', 'peerKeyFile'],
+      { peerCertAllowedCn: [], peerCertAllowedHostname: [] },
+    ],
+    [['standbyPeerTrustedCaFile', 'standbyPeerCertFile', 'standbyPeerKeyFile']],
+  ];
 
 /**
  * Promotes from the data directory of a stopped etcd-syncer. Unlike the other operations, this needs the
@@ -101,4 +117,26 @@ async function promoteInProcess(
   // The server's own text speaks of a service, and none is running.
   const wasStopped = signal.aborted && promoted_at !== undefined && error?.code === 'INTERRUPTED';
   return wasStopped ? { ...promotion, error: { ...error, message: UNFINISHED } } : promotion;
+}
+
+/**
+ * Leaves out the primary's credentials if their files are gone, as they may be with its site. The
+ * primary then counts as unreachable, which only a failover accepts.
+ */
+async function withoutLostFiles(context: Context): Promise<Config> {
+  const { destCacert, destCert, destKey, destPasswordFile } = await inCurrentDirection(context);
+  const needed = [destCacert, destCert, destKey, destPasswordFile];
+  const isLost = (path: unknown): boolean =>
+    typeof path === 'string' && !needed.includes(path) && !existsSync(path);
+  let { config } = context;
+  for (const [files, others] of CREDENTIALS) {
+    const file = files.map(option => config[option]).find(isLost);
+    if (file === undefined) continue;
+    context.logger.warn(
+      { file },
+      "doing without the primary's credentials, since a file is missing",
+    );
+    config = { ...config, ...others, ...Object.fromEntries(files.map(name => [name, undefined])) };
+  }
+  return config;
 }

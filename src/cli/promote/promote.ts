@@ -24,8 +24,8 @@ import { isReversedIn, type Status } from '../../server/status/status.ts';
 import { forgetLastError } from '../../storage/data-dir/last-error.ts';
 import { modeOf } from '../modes.ts';
 import { addOptions, parseClusterId, settingsOf } from '../options/command-options.ts';
-import { currentConfigOf } from '../options/current-config.ts';
 import { refuseKitFile } from '../options/kit-file.ts';
+import { currentConfigOf } from '../options/load-config.ts';
 import { inCurrentDirection } from '../pair/direction.ts';
 import { givenOptions, openTarget, verifyTarget } from '../service/target.ts';
 import {
@@ -36,9 +36,15 @@ import {
   stderrLogger,
 } from '../terminal/command-io.ts';
 import { addVerbose } from '../terminal/verbose.ts';
-import { confirmPlanned } from './confirm-planned.ts';
 import { type FenceCommand, fenceAndPromote, type PromotionMethod } from './fence.ts';
 import { watcherOption } from './frozen-watchers.ts';
+import {
+  confirmPlanned,
+  probePrimary,
+  showsServingPrimary,
+  waitIfServing,
+  type WaitOptions,
+} from './last-chance.ts';
 import { findLayers, type Layer, optionsInEffect, optionsInFlags, type Target } from './options.ts';
 import { PromotionPrinter } from './promotion-printer.ts';
 import { rehearse } from './rehearsal.ts';
@@ -49,12 +55,6 @@ import { throughService } from './service.ts';
 import type { StandbyOnlyFlags } from './standby-only.ts';
 import { storedFence } from './stored-fence.ts';
 import type { UndoFlags } from './undo.ts';
-import {
-  probePrimary,
-  showsServingPrimary,
-  type WaitOptions,
-  waitIfServing,
-} from './wait-if-serving.ts';
 
 /*
  * The `promote` command, which ends replication and opens the destination to clients.

@@ -20,8 +20,8 @@ import {
 } from '../../server/http/promotion-routes.ts';
 import type { Status } from '../../server/status/status.ts';
 import { follow, type Polled, type Polling } from '../service/follow.ts';
-import { mayCloseRecord } from './confirm-planned.ts';
 import type { PromotionMethod } from './fence.ts';
+import { mayCloseRecord } from './last-chance.ts';
 import type { PromotionPrinter } from './promotion-printer.ts';
 import { awaitReceiving } from './rehearsal.ts';
 import { statusToReport } from './report.ts';

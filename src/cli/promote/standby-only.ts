@@ -4,13 +4,13 @@ import { completeEtcdctl } from '../../clusters/etcdctl-commands.ts';
 import { OtherPairsReader } from '../../clusters/primary/other-pairs.ts';
 import type { Context } from '../../config/context.ts';
 import { modeFacts } from '../../config/mode-facts.ts';
+import type { StandalonePromotion, StandbyOnlyOptions } from '../../modes/definition.ts';
 import { afterLoss } from '../../promotion/lost-writes.ts';
 import {
   type PromotionRequest,
   type PromotionStatus,
   withIgnoredOptions,
 } from '../../promotion/types.ts';
-import type { StandalonePromotion, StandbyOnlyOptions } from '../../modes/promotion.ts';
 import { clientsFile, readClients, UNEXAMINED } from '../../server/restarts/client-watch.ts';
 import { withRestarts } from '../../server/restarts/facts.ts';
 import type { Clients } from '../../server/restarts/restarts.ts';

@@ -2,20 +2,25 @@ import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { limitHeapGrowth } from '../../base/util/heap.ts';
+import { printable } from '../../base/util/printable.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import type { Context } from '../../config/context.ts';
 import { requireEndpoints, requireMirrorConfig } from '../../config/required.ts';
-import type { BootstrapReport } from '../../modes/commands.ts';
+import type { BootstrapReport, NewStandbyReport } from '../../modes/commands.ts';
 import { Server } from '../../server/server.ts';
 import { requireCreatable } from '../../storage/snapshot/new-file.ts';
 import { commandIn } from '../modes.ts';
 import { BACKUP_HELP, defaultWorkDir, withBackup } from '../options/backup.ts';
-import { addOptions, parseClusterId, parseCount } from '../options/command-options.ts';
+import { addOptions, type Flags, parseClusterId, parseCount } from '../options/command-options.ts';
 import { loadKeyConfig } from '../options/load-config.ts';
 import { commandContext, printResult, stopOnSignal } from '../terminal/command-io.ts';
-import { parseMembers } from '../terminal/shell-commands.ts';
+import {
+  parseMembers,
+  restoreCommands,
+  runCommandOf,
+  type StandbyMember,
+} from '../terminal/shell-commands.ts';
 import { logPreflight } from './log-preflight.ts';
-import { buildNewStandby, type StandbyFlags } from './new-standby.ts';
 
 /*
  * The `bootstrap` command, which makes the initial copy ("seeds" the destination) in mirror mode
@@ -40,7 +45,12 @@ Examples:
 To resume an interrupted bootstrap, run the same command again (omit --snapshot-out if that file already
 exists). Afterwards, \`etcd-syncer run\` with the same data directory continues from where it finished.`;
 
-interface BootstrapFlags extends StandbyFlags {
+interface BootstrapFlags extends Flags {
+  readonly snapshot?: string;
+  readonly clusterId?: bigint;
+  readonly standbyOut?: string;
+  readonly initialCluster?: readonly StandbyMember[];
+  readonly standbyRevision?: number;
   readonly fromSource?: boolean;
   readonly snapshotOut?: string;
 }
@@ -205,4 +215,54 @@ function reportText(report: BootstrapReport, { dryRun }: BootstrapFlags): string
       : formatCountOf(authChanges, 'user and role change');
   const writes = `${formatCountOf(puts, 'put')}, ${formatCountOf(deletes, 'delete')}`;
   return `${from}Planned for ${formatCountOf(keys, 'key')}: ${writes}; ${formatCountOf(leaseGrants, 'lease')} to grant; ${auth}. Nothing was written.\n`;
+}
+
+/**
+ * Implements `bootstrap --standby-out`. Builds a database file with the source's data, from which a
+ * new destination cluster (the standby) is restored, and prints the commands that restore it and
+ * start replication.
+ */
+async function buildNewStandby(context: Context, flags: BootstrapFlags): Promise<void> {
+  const { snapshot, clusterId, standbyOut: out = '', standbyRevision: revision } = flags;
+  const standby = await commandIn(context.config, 'bootstrap').buildStandby({
+    ...context,
+    snapshot,
+    clusterId,
+    out,
+    revision,
+  });
+  stopOnSignal(() => standby.stop());
+  const report = await standby.run();
+  const restore = restoreCommands(out, flags.initialCluster);
+  const run = runCommandOf(flags);
+  const result = {
+    file: out,
+    ...report,
+    clusterId: report.clusterId.toString(16),
+    commands: { restore, run },
+  };
+  printResult(flags, result, () => formatInstructions(out, report, restore, run));
+}
+
+function formatInstructions(
+  out: string,
+  { index, sourceRevision, revision, isAuthOn, held }: NewStandbyReport,
+  restore: readonly string[],
+  run: string,
+): string {
+  const summary = [
+    `${out} contains the primary's data at revision ${sourceRevision}, entry ${index}.`,
+    `The standby starts at revision ${revision}${isAuthOn ? ', with auth enabled' : ''}.`,
+    ...held.map(what => `Auth change not applied: ${printable(what)}`),
+  ];
+  return `${summary.join('\n')}
+
+1. Copy the file to each standby member and restore it (on etcd 3.4, use \`ETCDCTL_API=3 etcdctl\` instead of \`etcdutl\`):
+
+  ${restore.join('\n\n  ')}
+
+2. Start etcd on each member with these names, URLs and directories. Before or after that, start etcd-syncer:
+
+  ${run}
+`;
 }

@@ -9,6 +9,7 @@ import { required } from '../../base/util/required.ts';
 import { formatCount } from '../../base/util/units.ts';
 import { findNotServing, waitLimitMs } from '../../clusters/serving.ts';
 import type { Context } from '../../config/context.ts';
+import type { StandbyOnlyOptions } from '../../modes/definition.ts';
 import type { PromotionIssue } from '../../promotion/issues.ts';
 import {
   alarmIssue,
@@ -39,7 +40,6 @@ import {
 } from '../../promotion/types.ts';
 import { SOURCE_WAS_FULL } from '../../etcd/alarms.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
-import type { StandbyOnlyOptions } from '../../modes/promotion.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import {
   hasPromotionMark,

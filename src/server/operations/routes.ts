@@ -4,7 +4,7 @@ import { HEX_ID, NATURAL } from '../../base/util/stored-json.ts';
 import type { Context } from '../../config/context.ts';
 import type { Route } from '../http/routes.ts';
 import { clientsFile } from '../restarts/client-watch.ts';
-import { findSwitchoverRestarts } from '../restarts/switchover.ts';
+import { findSwitchoverRestarts } from '../restarts/facts.ts';
 import { findCopierWarnings } from '../status/probes/copier-watch.ts';
 import {
   FAILBACK_PATHS,

@@ -139,3 +139,12 @@ export function withRestarts(
     grace_warnings: findGraceWarnings(clients, request, mirror?.lockKey),
   };
 }
+
+/**
+ * A switchover costs a client what a replica's planned promotion does, except that it may stay at
+ * the old source. Pure.
+ */
+export function findSwitchoverRestarts(clients: Clients): readonly Restart[] {
+  const planned = { request: failoverWith(), isFailover: false, isDone: true, mirror: undefined };
+  return findRestarts({ ...planned, clients }).filter(({ kind }) => kind !== 'discovery');
+}

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { endText } from '../../../src/cli/switchover/report.ts';
+import { findSwitchoverRestarts } from '../../../src/server/restarts/facts.ts';
 import type { SwitchoverCheck } from '../../../src/status/switchover-status.ts';
 import { UNEXAMINED } from '../../../src/server/restarts/client-watch.ts';
-import { findSwitchoverRestarts } from '../../../src/server/restarts/switchover.ts';
 import { printed } from '../../kit/printed.ts';
 
 test.each([

@@ -1,5 +1,5 @@
-import { existsSync, statSync } from 'node:fs';
-import { join, resolve, sep } from 'node:path';
+import { existsSync, readdirSync, statSync } from 'node:fs';
+import { basename, join, resolve, sep } from 'node:path';
 import { SyncerError } from '../../../base/errors/errors.ts';
 import { loadConfig, SEARCH_ROOT_VARIABLE } from '../../../config/load.ts';
 import { type Config, OPTIONS } from '../../../config/options.ts';
@@ -7,7 +7,6 @@ import { DataDir } from '../../../storage/data-dir/data-dir.ts';
 import { describeClusters } from '../describe.ts';
 import { isOwned, isTrustedFile, realPathOf, unlessAbsent } from './access.ts';
 import { type Candidate, covers } from './choose.ts';
-import { isGatewayDirectory } from './gateway-directory.ts';
 import { foldersWithService } from './listening-sockets.ts';
 import { listServices } from './service-list.ts';
 
@@ -96,4 +95,12 @@ function peekAt(file: string): Config | undefined {
     if (error instanceof SyncerError) return undefined;
     throw error;
   }
+}
+
+/** True if a gateway has used the directory, and no service has replicated with it. It then stands for no pair. */
+export function isGatewayDirectory({ path, gateway, options, addresses }: DataDir): boolean {
+  const names = unlessAbsent(() => readdirSync(path)) ?? [];
+  // A `run` that was given the gateway's configuration by mistake leaves the two files.
+  const ignored = ['lost+found', basename(options.path), basename(addresses.path)];
+  return names.filter(name => !ignored.includes(name)).join() === basename(gateway.path);
 }

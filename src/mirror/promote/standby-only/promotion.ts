@@ -18,6 +18,7 @@ import { destinationCluster } from '../../../clusters/cluster.ts';
 import { requestPermit } from '../../../clusters/overwrite/gate.ts';
 import type { Context } from '../../../config/context.ts';
 import { requireEndpoints } from '../../../config/required.ts';
+import type { StandbyOnlyOptions } from '../../../modes/definition.ts';
 import { issueOf } from '../../../promotion/issues.ts';
 import type { Promotion } from '../../../server/operations/promotion-queue.ts';
 import {
@@ -31,7 +32,6 @@ import {
   seenRevisionAt,
 } from '../../../promotion/types.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
-import type { StandbyOnlyOptions } from '../../../modes/promotion.ts';
 import { LastCheckpoint } from '../../guards/last-checkpoint.ts';
 import { refuseForKubernetes } from '../../guards/refuse-kubernetes.ts';
 import { hasRevisions } from '../../guards/revisions.ts';

@@ -14,6 +14,7 @@ import {
   formatEntries,
   formatSeconds,
 } from '../../../base/util/units.ts';
+import { findExposure } from '../../../status/access-status.ts';
 import { type Assessment, capitalize, type Verdict } from '../../../status/assessment.ts';
 import { describeNameProblem } from '../../../status/dns-status.ts';
 import type { TakeoverBlocker } from '../../../status/ha-status.ts';
@@ -26,7 +27,6 @@ import { describeStall } from '../progress/stall.ts';
 import type { SnapshotProgress, Status } from '../status.ts';
 import { hasOutcome } from '../text/failback-text.ts';
 import { activeSwitchover } from '../text/switchover-text.ts';
-import { withExposure } from './access-verdict.ts';
 import { describeBacklog, findingsOf, LAG_WARNING_SECONDS } from './conditions.ts';
 import { assessFencedSource, assessOutdated } from './outdated-verdict.ts';
 import {
@@ -44,6 +44,8 @@ import { assessSwitchover } from './switchover-verdict.ts';
  * Derives the verdict, the one-line assessment in `status` and on the status page. `ha.writer`
  * is the active instance, and the phase `seating` means connecting to the source.
  */
+
+const WRITING_PHASES: readonly Phase[] = ['bootstrapping', 'catching-up', 'replicating', 'stalled'];
 
 /** The threshold of the alert EtcdSyncerLagging. */
 const LAG_ALERT_SECONDS = 30;
@@ -558,4 +560,25 @@ function assessPassive(status: Status): Assessment {
         text: 'This instance is passive and not yet following the active one',
         detail,
       };
+}
+
+/**
+ * A standby that is more open than its primary is bad. Another fault comes first, unless it is the
+ * stall that waiting keys cause.
+ */
+function withExposure(assessment: Assessment, { phase, auth_held }: Status): Assessment {
+  const exposure = WRITING_PHASES.includes(phase) ? findExposure(auth_held) : undefined;
+  if (exposure === undefined) return assessment;
+  const { keysWait, problem, remedy } = exposure;
+  const isCaused = keysWait && assessment.side === 'destination';
+  if (assessment.state === 'bad' && !isCaused) return assessment;
+  return {
+    kind: problem,
+    state: 'bad',
+    side: 'destination',
+    code: 'AUTH_HELD',
+    text: keysWait ? `Keys wait, because ${problem}` : capitalize(problem),
+    detail: '',
+    action: `${capitalize(remedy)}.`,
+  };
 }

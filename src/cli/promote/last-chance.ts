@@ -2,15 +2,20 @@ import { errorText } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
+import { modeFacts } from '../../config/mode-facts.ts';
 import type { Config } from '../../config/options.ts';
 import type { PromotionRequest } from '../../promotion/types.ts';
 import type { Status } from '../../server/status/status.ts';
 import { modeOf } from '../modes.ts';
-import type { Terminal } from '../terminal/confirm.ts';
+import { confirm, type Terminal } from '../terminal/confirm.ts';
 import { print } from '../terminal/print.ts';
 import type { PromotionMethod } from './fence.ts';
+import { unsafePlanLines } from './report.ts';
 
-/* Leaves time for Ctrl-C before a failover abandons a primary that is serving. */
+/*
+ * Gives an operator at a terminal a last chance to stop a promotion that costs more than it must: a
+ * failover from a primary that is serving, or a planned one after which gateways hold their clients.
+ */
 
 const WAIT_SECONDS = 10;
 /** A failover from a lost primary waits this long for it. */
@@ -63,4 +68,31 @@ export async function probePrimary(context: Context): Promise<boolean> {
     logger.debug({ reason: errorText(error) }, 'the primary is not serving');
     return false;
   }
+}
+
+/** False if the service's status rules out the question, which saves stopped clients a dry run. */
+export function mayCloseRecord({ mode, destination, restarts = [] }: Status): boolean {
+  const hasLocks = restarts.some(({ kind }) => kind === 'locks');
+  return (
+    !modeFacts({ mode }).sharesRevisions && (hasLocks || destination.revision_state !== 'high')
+  );
+}
+
+/**
+ * Asks before a planned promotion makes gateways hold their clients, since there is still time to
+ * avoid that. Released scripts pass no --yes, so anything that suggests a script goes ahead.
+ * Throws INTERRUPTED if the operator declines.
+ */
+export async function confirmPlanned(
+  method: Pick<PromotionMethod, 'assess'>,
+  request: PromotionRequest,
+  flags: { readonly yes?: boolean; readonly json?: boolean },
+  terminal: Terminal = { input: process.stdin, output: process.stdout },
+): Promise<void> {
+  const isAttended = terminal.input.isTTY && terminal.output.isTTY && !flags.json;
+  if (!isAttended || flags.yes || request.dryRun || request.acceptLoss) return;
+  const plan = await method.assess({ ...request, dryRun: true, check: false });
+  if (!plan.warnings.some(({ kind }) => kind === 'record-would-close')) return;
+  print(terminal.output, unsafePlanLines(plan));
+  await confirm('Promote anyway?', flags, terminal);
 }
