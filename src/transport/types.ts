@@ -1,6 +1,7 @@
 import type { SyncerError } from '../base/errors/errors.ts';
 import { MAX_CONNECTIONS } from '../base/http/limits.ts';
 import type { Member } from '../base/model/changes.ts';
+import type { PeerState } from '../base/model/peer-state.ts';
 import type { Message } from '../etcd/wire/types.ts';
 
 /** The part of a source member that the transport needs. */
@@ -159,23 +160,7 @@ export interface TransportStats {
 }
 
 /** State of one peer, for status. */
-export interface PeerStatus {
-  readonly id: bigint;
-  /** The URL in use, or else the one that was tried last. */
-  readonly url: string;
-  readonly preferredUrl: string | undefined;
-  readonly dialsFallbackUrl: string | undefined;
-  readonly version: string | undefined;
-  readonly msgappStream: boolean;
-  readonly messageStream: boolean;
-  readonly servedMessageStream: boolean;
-  /**
-   * Seconds since any data, including link heartbeats, arrived on a dialed stream; undefined if
-   * none has.
-   */
-  readonly secondsSinceHeard: number | undefined;
-  readonly lastError: string | undefined;
-}
+export type PeerStatus = PeerState<bigint>;
 
 export function newTransportStats(): TransportStats {
   return {
