@@ -1,7 +1,8 @@
 import { isAbsolute } from 'node:path';
 import { SyncerError } from '../base/errors/errors.ts';
+import type { Setting } from './config-file.ts';
 import { configurationOf, flagsOf } from './configuration.ts';
-import type { LoadedConfig, Setting } from './load.ts';
+import type { LoadedConfig } from './load.ts';
 import { describeNeed } from './option.ts';
 import { NO_FENCE } from './options/promotion.ts';
 import { type Config, OPTIONS, type OptionName } from './options.ts';

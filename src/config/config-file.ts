@@ -3,7 +3,8 @@ import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { closestNames, normalizeName } from '../base/util/closest.ts';
 import { readAtMost } from '../base/util/read-at-most.ts';
 import { findAmbiguity } from './ambiguity.ts';
-import { OPTIONS } from './options.ts';
+import type { Option } from './option.ts';
+import { type OptionName, OPTIONS } from './options.ts';
 
 /** An unparsed value and its origin, for error messages and `etcd-syncer config`. */
 export interface RawSetting {
@@ -11,6 +12,16 @@ export interface RawSetting {
   readonly origin: 'flag' | 'variable' | 'file' | 'default';
   /** The flag, the variable, `path:line:column`, or `default`. */
   readonly from: string;
+}
+
+/** One option after loading. */
+export interface Setting extends Omit<RawSetting, 'value'> {
+  readonly name: OptionName;
+  readonly option: Option;
+  /** The value before parsing, such as `10m`. */
+  readonly given: unknown;
+  /** The parsed value, such as 600. */
+  readonly value: unknown;
 }
 
 /**

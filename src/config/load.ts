@@ -2,7 +2,7 @@ import { SyncerError } from '../base/errors/errors.ts';
 import { readSecretFile } from '../base/secret-file.ts';
 import type { TlsFiles } from '../base/tls/tls-files.ts';
 import { findAmbiguity } from './ambiguity.ts';
-import { type RawSetting, readConfigFile } from './config-file.ts';
+import { type RawSetting, readConfigFile, type Setting } from './config-file.ts';
 import { locatePath } from './file-paths.ts';
 import type { Option } from './option.ts';
 import type { LearnerConfig } from './options/learner.ts';
@@ -55,16 +55,6 @@ export const ETCDCTL_VARIABLES: Readonly<Partial<Record<OptionName, string>>> = 
 
 /** Command-line flags by option name; undefined if a flag was not given. */
 export type GivenFlags = Readonly<Partial<Record<OptionName, unknown>>>;
-
-/** One option after loading. */
-export interface Setting extends Omit<RawSetting, 'value'> {
-  readonly name: OptionName;
-  readonly option: Option;
-  /** The value before parsing, such as `10m`. */
-  readonly given: unknown;
-  /** The parsed value, such as 600. */
-  readonly value: unknown;
-}
 
 /** A configuration together with the origin of each of its values. */
 export interface LoadedConfig {

@@ -1,5 +1,6 @@
 import { appliesIn, mismatchOf } from './applicability.ts';
-import { type LoadedConfig, passwordVariable, type Setting } from './load.ts';
+import type { Setting } from './config-file.ts';
+import { type LoadedConfig, passwordVariable } from './load.ts';
 
 const MASK = '********';
 

@@ -1,20 +1,13 @@
 import { isAbsolute, resolve } from 'node:path';
 import { stringify } from 'yaml';
-import { DERIVED_FILE_COMMENTS, type RawSetting } from './config-file.ts';
-import { isPath, type Option, withoutSecret } from './option.ts';
+import { DERIVED_FILE_COMMENTS, type Setting } from './config-file.ts';
+import { isPath, withoutSecret } from './option.ts';
 import type { Config, OptionName } from './options.ts';
 
 /*
  * `run` stores its options in the data directory, in the form of a configuration file. A command
  * therefore needs only --data-dir, however the service was configured.
  */
-
-interface Setting extends Pick<RawSetting, 'origin'> {
-  readonly name: OptionName;
-  readonly option: Option;
-  /** The value before parsing. */
-  readonly given: unknown;
-}
 
 /** These say how a process was invoked, and not what it replicates. */
 const NOT_STORED: readonly OptionName[] = ['httpUrl', 'logLevel', 'logFormat'];

@@ -3,11 +3,11 @@ import { errorText } from '../base/errors/errors.ts';
 import { type Finding, unknown, warning } from '../base/errors/finding.ts';
 import { isWorldReadable } from '../base/secret-file.ts';
 import { mismatchOf } from './applicability.ts';
+import type { Setting } from './config-file.ts';
 import {
   ETCDCTL_VARIABLES,
   type LoadedConfig,
   passwordVariable,
-  type Setting,
   unknownVariables,
 } from './load.ts';
 import type { Config } from './options.ts';

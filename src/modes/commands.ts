@@ -139,13 +139,9 @@ export interface SeedingPreview {
   readonly authChanges: number | undefined;
 }
 
-export interface NewStandbyOptions extends Context {
+export interface NewStandbyOptions extends Context, Pick<BootstrapOptions, 'clusterId'> {
   /** Path of a snapshot of the source. If undefined, one is downloaded. */
   readonly snapshot: string | undefined;
-  /**
-   * The source's cluster ID, for a source that is unreachable. If undefined, the source is queried.
-   */
-  readonly clusterId: bigint | undefined;
   /** Path of the database file to create. */
   readonly out: string;
   /** The standby's initial revision. The default is far above the source's. */

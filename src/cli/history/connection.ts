@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { printable } from '../../base/util/printable.ts';
+import type { Setting } from '../../config/config-file.ts';
 import type { Credentials } from '../../config/etcdctl.ts';
 import {
   type GivenFlags,
@@ -8,7 +9,6 @@ import {
   loadSettings,
   type OptionPrefix,
   passwordVariable,
-  type Setting,
 } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
 import { findListed, impliesTls } from '../../config/schemes.ts';

@@ -1,5 +1,5 @@
 import { SyncerError } from '../../base/errors/errors.ts';
-import type { Side } from '../../base/model/side.ts';
+import { SIDES } from '../../base/model/side.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
 import { readConfigFile } from '../../config/config-file.ts';
 import type { Context } from '../../config/context.ts';
@@ -11,8 +11,6 @@ import { fileAt } from './find/candidates.ts';
 import { type Match, matchCluster, readStoredIds } from './match-pair.ts';
 
 /* Keeps a configuration file away from a data directory that another pair uses. */
-
-const SIDES: readonly Side[] = ['source', 'destination'];
 
 /**
  * Throws CONFIG_INVALID unless the data directory is unused, was last run with this file, or has

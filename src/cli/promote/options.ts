@@ -1,8 +1,8 @@
 import { statSync } from 'node:fs';
 import type { Logger } from '../../base/logger.ts';
 import { appliesIn } from '../../config/applicability.ts';
-import { readConfigFile } from '../../config/config-file.ts';
-import { type LoadedConfig, loadSettings, type Setting } from '../../config/load.ts';
+import { readConfigFile, type Setting } from '../../config/config-file.ts';
+import { type LoadedConfig, loadSettings } from '../../config/load.ts';
 import type { Config, OptionName } from '../../config/options.ts';
 import { usesStoredOptions } from '../../config/stored-options.ts';
 import { inDirection, type PromotionOptions, pickOptions } from '../../promotion/options.ts';

@@ -1,14 +1,12 @@
 import { status } from '@grpc/grpc-js';
 import { ERROR_CODES } from '../../base/errors/error-codes.ts';
 import { toSyncerError } from '../../base/errors/errors.ts';
-import type { Side } from '../../base/model/side.ts';
-import type { TlsSource } from '../../base/tls/tls.ts';
 import { askEndpoint } from '../../clusters/ask-endpoint.ts';
 import { connectToMember } from '../../clusters/member-client.ts';
 import { ANONYMOUS, type TokenOptions } from '../../etcd/client/auth-token.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isDeadlineExceeded, isEtcdError } from '../../etcd/client/grpc-errors.ts';
-import { JsonClient } from '../../etcd/client/json-client.ts';
+import { JsonClient, type JsonClientOptions } from '../../etcd/client/json-client.ts';
 import type { Protocol } from '../forwarding/protocol.ts';
 
 /* How the gateway calls a member: over gRPC or, at a port that serves only JSON, over that API. */
@@ -18,12 +16,7 @@ const DEADLINE_MS = 3_000;
 const LOGIN_MS = 20_000;
 
 /** One address of an endpoint. The URL's host is what its certificate must name. */
-export interface MemberAccess {
-  readonly url: string;
-  readonly address: string;
-  readonly side: Side;
-  readonly tls: TlsSource;
-}
+export type MemberAccess = Pick<JsonClientOptions, 'url' | 'address' | 'side' | 'tls'>;
 
 export interface Identity {
   readonly clusterId: bigint;

@@ -27,6 +27,7 @@ import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
 import { type Evidence, evidenceFile } from '../../storage/data-dir/evidence-file.ts';
 import { hasLostSource, replicatedRevision } from '../status/figures.ts';
+import type { ServiceView } from '../status/probes/loss-watch.ts';
 import { Poll } from '../status/probes/poll.ts';
 import { situationOf } from '../status/situation.ts';
 import { isReversedIn, type Status } from '../status/status.ts';
@@ -124,16 +125,11 @@ export function clientsFile({ config, logger }: Context): Evidence<Known> {
   return evidenceFile<Known>(config.dataDir.evidence('clients'), KNOWN, logger);
 }
 
-interface Service {
-  readonly facts: () => Status;
-  readonly currentConfig: () => Promise<Config>;
-}
-
 /** Surveys the primary's clients while it is up, and remembers them for the failover. */
 export class ClientWatch {
   readonly #context: Context;
   readonly #poller: PairPoller;
-  readonly #service: Service;
+  readonly #service: ServiceView;
   readonly #file: Evidence<Known>;
   readonly #storedRevision: Poll<number | undefined>;
   #lostClusterId: string | undefined;
@@ -146,7 +142,7 @@ export class ClientWatch {
   #surveys = 0;
   #trustDueMs = 0;
 
-  constructor(context: Context, service: Service) {
+  constructor(context: Context, service: ServiceView) {
     this.#context = context;
     this.#poller = new PairPoller(context, 'survey the clients');
     this.#service = service;

@@ -42,7 +42,8 @@ export function findLoss(
   return caughtUpMs < runningSinceMs ? 'unwatched' : undefined;
 }
 
-interface Service {
+/** What a probe reads from the server. */
+export interface ServiceView {
   readonly facts: () => Status;
   readonly currentConfig: () => Promise<Config>;
 }
@@ -54,13 +55,13 @@ interface Service {
  */
 export class LossWatch {
   readonly #context: Context;
-  readonly #service: Service;
+  readonly #service: ServiceView;
   #sampledMs = Date.now();
   #runningSinceMs = this.#sampledMs;
   #servedMs: number | undefined;
   #probeDueMs = 0;
 
-  constructor(context: Context, service: Service) {
+  constructor(context: Context, service: ServiceView) {
     this.#context = context;
     this.#service = service;
   }
