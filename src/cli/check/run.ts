@@ -60,10 +60,6 @@ async function checkAt(
     return await commandIn(config, '--source=zookeeper').check(config, { ...common, ...probes });
   const from = await resumeFile?.read();
   using source = await sourceCluster(contextOf(config, common.logger)).connect({ usesHttp2: true });
-  const [sourceLogin, destinationLogin] = [
-    authenticateAt(source),
-    authenticateAt(common.destination),
-  ];
   const { destination: standby, logger, signal } = common;
   const compareHashes =
     isCluster && flags.yes === true ? modeOf(config).commands['check --yes'] : undefined;
@@ -79,7 +75,7 @@ async function checkAt(
     logins:
       logins.length === 0
         ? undefined
-        : { list: logins, source: sourceLogin, destination: destinationLogin },
+        : { list: logins, source: authenticateAt(source), destination: authenticateAt(standby) },
   };
   const byHashes =
     compareHashes && (() => compareHashes({ source, standby, onDiffering, logger, signal }));

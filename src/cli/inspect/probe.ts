@@ -1,12 +1,11 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { SyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import type { Percentiles } from '../../base/util/percentiles.ts';
 import { type ProbeReport, runProbe } from '../../check/probe.ts';
 import { ProbedEtcd, type ProbedSource } from '../../check/probed-source.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
-import { contextOf } from '../../config/context.ts';
+import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
 import { requireClientPorts } from '../../config/required.ts';
@@ -14,7 +13,7 @@ import { parseDuration } from '../../config/values.ts';
 import { commandIn, modeOf } from '../modes.ts';
 import { addOptions, type Flags } from '../options/command-options.ts';
 import { loadKeyConfig } from '../options/load-config.ts';
-import { printResult, stderrLogger } from '../terminal/command-io.ts';
+import { commandContext, printResult } from '../terminal/command-io.ts';
 
 const PROBE_PREFIX = '__etcd_syncer_probe__/';
 /**
@@ -77,7 +76,7 @@ export function probeCommand(parent: Command): void {
 
 async function probe(config: Config, flags: ProbeFlags): Promise<ProbeReport> {
   requireClientPorts(config);
-  const logger = stderrLogger(config);
+  const context = commandContext(config);
   const stopped = new AbortController();
   for (const signal of ['SIGTERM', 'SIGINT'] as const) {
     process.on(signal, () => {
@@ -86,14 +85,14 @@ async function probe(config: Config, flags: ProbeFlags): Promise<ProbeReport> {
       stopped.abort();
     });
   }
-  using destination = await modeOf(config).openStandby(contextOf(config, logger));
+  using destination = await modeOf(config).openStandby(context);
   if (await modeOf(config).isRehearsing(config, destination.client)) {
     const text =
       'a rehearsal has paused replication, so no key would arrive: `etcd-syncer rehearse --end` ends it';
     throw new SyncerError('PROMOTE_UNDER_WAY', text);
   }
   const prefix = prefixOf(config, flags);
-  using source = await openProbedSource(config, prefix, logger);
+  using source = await openProbedSource(context, prefix);
   const defaultCount = flags.duration === undefined ? 100 : Number.MAX_SAFE_INTEGER;
   return await runProbe({
     source: source.probed,
@@ -110,13 +109,13 @@ async function probe(config: Config, flags: ProbeFlags): Promise<ProbeReport> {
 
 /** Connects to the source, where the probe writes its keys. */
 async function openProbedSource(
-  config: Config,
+  context: Context,
   ownPrefix: ByteString,
-  logger: Logger,
 ): Promise<{ readonly probed: ProbedSource } & Disposable> {
+  const { config, logger } = context;
   if (config.source === 'zookeeper')
     return await commandIn(config, '--source=zookeeper').openProbed(config, logger);
-  const cluster = sourceCluster(contextOf(config, logger));
+  const cluster = sourceCluster(context);
   const client = await cluster.connect({ clusterId: await cluster.storedId(), ownPrefix });
   return {
     probed: new ProbedEtcd(client),

@@ -124,15 +124,11 @@ function isCommon(commander: Commander, option: CommanderOption): boolean {
   return tableOptionOf(option) === undefined && !flag.startsWith('help');
 }
 
-export function chosenConfiguration(commander: Commander): Configuration {
-  return choiceOf(commander).configuration;
-}
-
 function dependsOnConfiguration(command: Command): boolean {
   return OPTIONS.source.commands.includes(command);
 }
 
-function choiceOf(commander: Commander): Choice {
+export function choiceOf(commander: Commander): Choice {
   const { source, mode, config: file } = commander.opts();
   try {
     const { config } = loadSettings({ source, mode, config: file }, process.env);

@@ -22,25 +22,18 @@ export async function rehearse(
   hasFence: boolean,
 ): Promise<PromotionStatus> {
   const notFenced = { text: '--fence-command was not run, because this is a rehearsal' };
-  const status = request.dryRun
-    ? blockRehearsal(await method.promote(request), request, flags)
-    : await confirmAndStart(method, request, flags, report);
-  return hasFence ? { ...status, warnings: [...status.warnings, notFenced] } : status;
-}
-
-async function confirmAndStart(
-  method: PromotionMethod,
-  request: PromotionRequest,
-  flags: WatcherFlags & { readonly yes?: boolean },
-  report: ReportPrinter,
-): Promise<PromotionStatus> {
+  const withNote = (status: PromotionStatus): PromotionStatus =>
+    hasFence ? { ...status, warnings: [...status.warnings, notFenced] } : status;
+  if (request.dryRun)
+    return withNote(blockRehearsal(await method.promote(request), request, flags));
   process.stderr.write('checking that the standby is ready\n');
   const assessed = await method.assess({ ...request, dryRun: true, check: false });
   const plan = blockRehearsal(assessed, request, flags);
-  if (!plan.ready || plan.error !== undefined) return { ...plan, dry_run: false, step: 'refused' };
+  if (!plan.ready || plan.error !== undefined)
+    return withNote({ ...plan, dry_run: false, step: 'refused' });
   report.printRehearsalPlan(plan, process.stderr);
   await confirm('Start the rehearsal?', flags);
-  return await method.promote(request);
+  return withNote(await method.promote(request));
 }
 
 /**

@@ -93,7 +93,8 @@ export function bootstrapCommand(parent: Command): void {
       limitHeapGrowth();
       const config = await loadKeyConfig(options);
       commandIn(config, 'bootstrap');
-      validateFlags(options);
+      const conflict = findFlagConflict(options);
+      if (conflict !== undefined) throw new SyncerError('CONFIG_INVALID', conflict);
       if (options.standbyOut === undefined) requireEndpoints('dest', config);
       else if (options.snapshot === undefined) requireEndpoints('source', config);
       const context = commandContext(config);
@@ -108,11 +109,6 @@ export function bootstrapCommand(parent: Command): void {
           : buildNewStandby(context, { ...options, snapshot: path }),
       );
     });
-}
-
-function validateFlags(flags: BootstrapFlags): void {
-  const conflict = findFlagConflict(flags);
-  if (conflict !== undefined) throw new SyncerError('CONFIG_INVALID', conflict);
 }
 
 function findFlagConflict(flags: BootstrapFlags): string | undefined {

@@ -163,7 +163,7 @@ async function checkAndReport(
       ...details(
         ...plan.details,
         ...describeIdentities(facts.identities),
-        ...describeDropIn(dropIn),
+        ...(dropIn ? [`${dropIn} passes the private files to the service.`] : []),
       ),
       ...describePeerIdentities(facts.identities),
     ].map(line => detail(line)),
@@ -211,10 +211,6 @@ function describePreflight(findings: readonly Finding[]): string {
   if (has('error')) return 'Preflight failed.';
   if (has('unknown')) return 'Preflight found no errors, but some checks are not confirmed.';
   return has('warning') ? 'Preflight passed, but see the warnings above.' : 'Preflight passed.';
-}
-
-function describeDropIn(path: string | undefined): string[] {
-  return path === undefined ? [] : [`${path} passes the private files to the service.`];
 }
 
 function laterSteps(

@@ -11,7 +11,7 @@ import { modeOf } from '../modes.ts';
 import { addOptions, settingsOf } from '../options/command-options.ts';
 import { refuseKitFile } from '../options/kit-file.ts';
 import { completeConfig } from '../options/load-config.ts';
-import { chosenConfiguration } from '../options/option-help.ts';
+import { choiceOf } from '../options/option-help.ts';
 import { announceService } from '../pair/find/service-list.ts';
 import { createServiceLogger, handleSignals } from '../terminal/daemon.ts';
 import { logProgress } from '../terminal/progress.ts';
@@ -39,7 +39,7 @@ function examplesFor(configuration: Configuration): string {
 export function runCommand(parent: Command): void {
   addOptions(parent.command('run'), 'run')
     .description('replicate from the primary to the standby until stopped')
-    .addHelpText('before', ({ command }) => examplesFor(chosenConfiguration(command)))
+    .addHelpText('before', ({ command }) => examplesFor(choiceOf(command).configuration))
     .action(async options => {
       limitHeapGrowth();
       const loaded = settingsOf(options);

@@ -1,4 +1,4 @@
-import { replyJson } from '../../base/http/reply.ts';
+import { queryOf, replyJson } from '../../base/http/reply.ts';
 import type { Logger } from '../../base/logger.ts';
 import { formatSeconds } from '../../base/util/units.ts';
 import type { Verdict } from '../../status/assessment.ts';
@@ -26,8 +26,7 @@ export class Recorder {
       path: '/v1/history',
       access: 'open',
       handle: (request, response) => {
-        const { searchParams } = new URL(request.url ?? '', 'http://localhost');
-        replyJson(response, this.#history.since(Number(searchParams.get('since')) || 0));
+        replyJson(response, this.#history.since(Number(queryOf(request).get('since')) || 0));
       },
     };
   }

@@ -3,11 +3,11 @@ import { basename, join, resolve, sep } from 'node:path';
 import { SyncerError } from '../../../base/errors/errors.ts';
 import { loadConfig, SEARCH_ROOT_VARIABLE } from '../../../config/load.ts';
 import { type Config, OPTIONS } from '../../../config/options.ts';
-import { DataDir } from '../../../storage/data-dir/data-dir.ts';
+import { ADMIN_SOCKET, DataDir } from '../../../storage/data-dir/data-dir.ts';
 import { describeClusters } from '../describe.ts';
 import { isOwned, isTrustedFile, realPathOf, unlessAbsent } from './access.ts';
 import { type Candidate, covers } from './choose.ts';
-import { foldersWithService } from './listening-sockets.ts';
+import { lockedFoldersWith } from './listening-sockets.ts';
 import { listServices } from './service-list.ts';
 
 /* Collects everything on this host that a command could mean. It connects to nothing. */
@@ -29,7 +29,9 @@ export function findCandidates(
   const existing = (...paths: string[]): string[] => paths.filter(existsSync).filter(isInScope);
 
   const files = existing(resolve(LOCAL_CONFIG), packagedConfig).map(fileAt);
-  const running = [...foldersWithService(), ...listServices(environment)].map(realPathOf);
+  const running = [...lockedFoldersWith(ADMIN_SOCKET), ...listServices(environment)].map(
+    realPathOf,
+  );
   const all = [
     ...[...new Set(running)]
       .filter(isInScope)

@@ -10,11 +10,11 @@ import { overlap } from '../../../etcd/client/endpoint-url.ts';
 import { localAddresses } from '../../../gateway/settings.ts';
 import type { GatewayStatus } from '../../../gateway/status.ts';
 import { openSocket } from '../../../server/admin-client.ts';
-import { DataDir } from '../../../storage/data-dir/data-dir.ts';
+import { DataDir, GATEWAY_SOCKET } from '../../../storage/data-dir/data-dir.ts';
 import { addressesOf } from '../describe.ts';
 import { isMissing, isOwned } from './access.ts';
 import { isExample, searchScope } from './candidates.ts';
-import { foldersWithGateway } from './listening-sockets.ts';
+import { lockedFoldersWith } from './listening-sockets.ts';
 
 /* Finds the gateway on this host that `status` means. */
 
@@ -34,7 +34,9 @@ export async function fetchLocalGateway(
   }
   const namesDirectory = dataDir.path !== OPTIONS.dataDir.default && !isExample(config);
   const isInScope = searchScope(environment);
-  const others = namesDirectory ? [] : foldersWithGateway().map(dirname).filter(isInScope);
+  const others = namesDirectory
+    ? []
+    : lockedFoldersWith(GATEWAY_SOCKET).map(dirname).filter(isInScope);
   const found = await fetchOnly(others, config);
   if (found !== undefined) return found;
 
@@ -54,7 +56,10 @@ export function fetchTrustedGateways(
   timeoutMs: number,
 ): readonly Promise<GatewayStatus | undefined>[] {
   const { dataDir } = config;
-  const found = [...foldersWithGateway().map(dirname).filter(isOwned), GATEWAY_DATA_DIR];
+  const found = [
+    ...lockedFoldersWith(GATEWAY_SOCKET).map(dirname).filter(isOwned),
+    GATEWAY_DATA_DIR,
+  ];
   const own = [dataDir.path, dataDir.suggestedForGateway.path];
   return [...new Set([...own, ...found.filter(searchScope(environment))])]
     .map(path => new DataDir(path))

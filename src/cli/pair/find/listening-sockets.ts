@@ -1,6 +1,5 @@
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { ADMIN_SOCKET, GATEWAY_SOCKET } from '../../../storage/data-dir/data-dir.ts';
 import { LOCK_SOCKET } from '../../../storage/log/lock.ts';
 import { isMissing, unlessAbsent } from './access.ts';
 
@@ -13,17 +12,10 @@ const ALIAS = /^\/proc\/self\/fd\/(\d+)$/;
  * Returns the data directories of the running services, from Linux's table of the sockets in this
  * network namespace. That needs nothing from a service, so its user, its environment, its /tmp and
  * its release do not matter.
+ *
+ * @param socketName with GATEWAY_SOCKET, the folders that gateways have in their data directories
  */
-export function foldersWithService(): readonly string[] {
-  return lockedFoldersWith(ADMIN_SOCKET);
-}
-
-/** Likewise returns the folder that each running gateway has in its data directory. */
-export function foldersWithGateway(): readonly string[] {
-  return lockedFoldersWith(GATEWAY_SOCKET);
-}
-
-function lockedFoldersWith(socketName: string): readonly string[] {
+export function lockedFoldersWith(socketName: string): readonly string[] {
   const table = unlessAbsent(() => readFileSync('/proc/net/unix', 'utf8')) ?? '';
   const locked = foldersWith(LOCK_SOCKET, table);
   // HAProxy also has an admin.sock. A container on the host's network has paths of its own.
