@@ -1,6 +1,8 @@
 import { SyncerError } from '../base/errors/errors.ts';
 import type { ModeName } from '../base/model/configuration.ts';
 import { required } from '../base/util/required.ts';
+import type { Context } from '../config/context.ts';
+import type { Config } from '../config/options.ts';
 import { mirror } from '../mirror/mode.ts';
 import type { ModeCommands } from '../modes/commands.ts';
 import type { ModeDefinition } from '../modes/definition.ts';
@@ -37,4 +39,19 @@ export function commandInAnyMode<Name extends keyof ModeCommands>(name: Name): M
   const command: ModeCommands[Name] | undefined = ALL_MODES.find(({ commands }) => name in commands)
     ?.commands[name];
   return required(command, `a mode that offers ${name}`);
+}
+
+/**
+ * Returns the configuration for the current direction of replication, which a switchover or a failback reverses.
+ * A user who may not read the data directory gets the configured direction. Throws DATA_DIR if the
+ * switchover record is corrupt.
+ */
+export async function inCurrentDirection({
+  config,
+  logger,
+}: Pick<Context, 'config' | 'logger'>): Promise<Config> {
+  let directed = config;
+  for (const mode of ALL_MODES)
+    directed = await mode.inCurrentDirection({ config: directed, logger });
+  return directed;
 }

@@ -30,11 +30,10 @@ import { type GatewaySetup, writeGateway } from './gateway-files.ts';
 import { chooseHttpAddress } from './ha.ts';
 import { addressesToward, findFreePorts } from './host.ts';
 import { type Kit, writeKit } from './kit-files.ts';
-import { exists, NewFiles, refuseExisting } from './new-files.ts';
+import { exists, isUntouchedSample, NewFiles, refuseExisting } from './new-files.ts';
 import { keyTypeFor, preparePeerIdentity } from './peer-identity.ts';
 import { type Plan, peerUrlsOf, plan, withImpliedSource } from './plan.ts';
 import { type InitFlags, OPTION_PREFIXES, readGiven, type Settings } from './request.ts';
-import { isUntouchedSample } from './sample.ts';
 import { DROP_IN, shareWithService } from './service.ts';
 import {
   listPeerUrls,

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import {
   closeSync,
+  existsSync,
   fsyncSync,
   lstatSync,
   mkdirSync,
@@ -14,6 +15,9 @@ import {
 import { dirname } from 'node:path';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { syncDirectorySync } from '../base/util/files.ts';
+
+/** The packages install a copy as the service's configuration. The container image has neither. */
+const SAMPLE = new URL('../../deploy/systemd/config.yaml', import.meta.url);
 
 /** Creates private files. Disposal removes those that were not kept, and the folders made for them. */
 export class NewFiles {
@@ -108,7 +112,7 @@ export function readIfExists(path: string): string | undefined {
   }
 }
 
-export function fileError(path: string, error: unknown): SyncerError {
+function fileError(path: string, error: unknown): SyncerError {
   return new SyncerError('CONFIG_FILE', `${path}: ${errorText(error)}`, {}, { cause: error });
 }
 
@@ -116,4 +120,15 @@ export function refuseExisting(path: string): void {
   if (!exists(path)) return;
   const text = `${path} exists, and init overwrites no file: move it away, or choose another --out`;
   throw new SyncerError('CONFIG_FILE', text);
+}
+
+/** Returns true if replacing the file loses nothing. Throws CONFIG_FILE. */
+export function isUntouchedSample(path: string): boolean {
+  if (!(exists(path) && existsSync(SAMPLE))) return false;
+  try {
+    const [file, sample] = [lstatSync(path), readFileSync(SAMPLE)];
+    return file.isFile() && file.size === sample.length && readFileSync(path).equals(sample);
+  } catch (error) {
+    throw fileError(path, error);
+  }
 }

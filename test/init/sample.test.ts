@@ -9,8 +9,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { NewFiles } from '../../src/init/new-files.ts';
-import { isUntouchedSample } from '../../src/init/sample.ts';
+import { isUntouchedSample, NewFiles } from '../../src/init/new-files.ts';
 
 const SAMPLE = readFileSync('deploy/systemd/config.yaml', 'utf8');
 

@@ -32,7 +32,6 @@ import { assessReach, asWrongCluster, canTakeOver, type FenceReach } from './ass
 import { chooseFenced, fenceRules, PROBE_ERRORS, PROBE_PORT, TABLE } from './rules.ts';
 
 const STOP_WRITES_MS = 60_000;
-
 const EXIT_NOT_FENCED = 3;
 const READ_MS = 3_000;
 

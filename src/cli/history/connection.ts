@@ -16,7 +16,7 @@ import { addOptions } from '../options/command-options.ts';
 import { trustedConfigs } from '../pair/find/find-options.ts';
 import { namesCluster, swapSides } from '../pair/live-cluster.ts';
 import { printNote } from '../terminal/command-io.ts';
-import { readLine } from '../terminal/read-line.ts';
+import { readLine } from '../terminal/confirm.ts';
 import { CommandLine } from './command-line.ts';
 import {
   addEtcdctlFlags,

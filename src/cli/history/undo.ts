@@ -34,7 +34,6 @@ import { planLines, resultLines, type UndoReport, undoJson } from './undo-report
 import { undoSaved } from './undo-saved.ts';
 
 const RECENT_REVISIONS = 10;
-
 const SELECT =
   'Select the writes to take back with --revisions, --since, --deletes, --key, --prefix or --namespace. `etcd-syncer history` lists them all';
 const END_REHEARSAL = '`etcd-syncer rehearse --end`';

@@ -1,6 +1,5 @@
 import type { Config } from '../../config/options.ts';
-import { modeOf } from '../modes.ts';
-import { inCurrentDirection } from '../pair/direction.ts';
+import { inCurrentDirection, modeOf } from '../modes.ts';
 import { commandContext } from '../terminal/command-io.ts';
 import { configOf } from './command-options.ts';
 

@@ -8,8 +8,7 @@ import { usesStoredOptions } from '../../config/stored-options.ts';
 import type { Status } from '../../server/status/status.ts';
 import { activeSwitchover } from '../../server/status/text/switchover-text.ts';
 import { lacksAccess } from '../../storage/data-dir/stored-direction.ts';
-import { modeOf } from '../modes.ts';
-import { inCurrentDirection } from './direction.ts';
+import { inCurrentDirection, modeOf } from '../modes.ts';
 
 /* Verifies that a running etcd-syncer serves the pair that a command's options name. */
 

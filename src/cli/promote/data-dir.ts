@@ -10,9 +10,8 @@ import {
   withIgnoredOptions,
 } from '../../promotion/types.ts';
 import { Server } from '../../server/server.ts';
-import { modeOf } from '../modes.ts';
+import { inCurrentDirection, modeOf } from '../modes.ts';
 import { completeConfig } from '../options/load-config.ts';
-import { inCurrentDirection } from '../pair/direction.ts';
 import { describeActiveInstance } from '../service/target.ts';
 import { hasPlainLog } from '../terminal/command-io.ts';
 import type { PromotionMethod } from './fence.ts';

@@ -22,11 +22,11 @@ import { socketUrl } from '../../server/admin-client.ts';
 import { hasReturned } from '../../server/status/situation.ts';
 import { isReversedIn, type Status } from '../../server/status/status.ts';
 import { forgetLastError } from '../../storage/data-dir/last-error.ts';
-import { modeOf } from '../modes.ts';
+import { inCurrentDirection, modeOf } from '../modes.ts';
 import { addOptions, parseClusterId, settingsOf } from '../options/command-options.ts';
 import { refuseKitFile } from '../options/kit-file.ts';
 import { currentConfigOf } from '../options/load-config.ts';
-import { inCurrentDirection } from '../pair/direction.ts';
+import { readSeenRevision } from '../pair/find/gateways.ts';
 import { givenOptions, openTarget, verifyTarget } from '../service/target.ts';
 import {
   hasPlainLog,
@@ -50,7 +50,6 @@ import { PromotionPrinter } from './promotion-printer.ts';
 import { rehearse } from './rehearsal.ts';
 import { promotionText, standbyOnlyText } from './report.ts';
 import { ReportPrinter } from './report-printer.ts';
-import { readSeenRevision } from './seen-revision.ts';
 import { throughService } from './service.ts';
 import type { StandbyOnlyFlags } from './standby-only.ts';
 import { storedFence } from './stored-fence.ts';

@@ -2,8 +2,7 @@ import { isIPv6 } from 'node:net';
 import { printable } from '../../base/util/printable.ts';
 import { CLIENT_PORT } from '../../config/values.ts';
 import { type InitFlags, MissingInput, type Question } from '../../init/request.ts';
-import type { Terminal } from '../terminal/confirm.ts';
-import { readLine } from '../terminal/read-line.ts';
+import { readLine, type Terminal } from '../terminal/confirm.ts';
 
 /**
  * Repeats `attempt` with the answer to each question that it raises. Without a terminal, the error

@@ -11,8 +11,7 @@ import { readClusterView } from '../../clusters/primary/read.ts';
 import type { Context, RunContext } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
-import { findClusterId, type IdentifySource } from '../../server/find-cluster-id.ts';
-import { PromotedHint } from '../../server/promoted-hint.ts';
+import { findClusterId, type IdentifySource, PromotedHint } from '../../server/find-cluster-id.ts';
 
 /*
  * A restore can give the old primary a new cluster ID. The promoted cluster then has its promotion

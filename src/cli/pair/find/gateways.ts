@@ -1,14 +1,16 @@
 import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { dirname } from 'node:path';
-import { SyncerError } from '../../../base/errors/errors.ts';
+import { errorText, SyncerError } from '../../../base/errors/errors.ts';
 import { shellQuote } from '../../../base/util/shell-quote.ts';
+import type { Context } from '../../../config/context.ts';
 import { hostsOf } from '../../../config/hosts.ts';
 import { type Config, OPTIONS } from '../../../config/options.ts';
 import { GATEWAY_CONFIG, GATEWAY_DATA_DIR } from '../../../config/systemd.ts';
 import { overlap } from '../../../etcd/client/endpoint-url.ts';
 import { localAddresses } from '../../../gateway/settings.ts';
 import type { GatewayStatus } from '../../../gateway/status.ts';
+import type { SeenRevision } from '../../../promotion/types.ts';
 import { openSocket } from '../../../server/admin-client.ts';
 import { DataDir, GATEWAY_SOCKET } from '../../../storage/data-dir/data-dir.ts';
 import { addressesOf } from '../describe.ts';
@@ -16,7 +18,10 @@ import { isMissing, isOwned } from './access.ts';
 import { isExample, searchScope } from './candidates.ts';
 import { lockedFoldersWith } from './listening-sockets.ts';
 
-/* Finds the gateway on this host that `status` means. */
+/* Finds the gateways on this host, for `status` and for a failover. */
+
+/** A gateway answers from memory. One that hangs must not delay a failover. */
+const SEEN_TIMEOUT_MS = 250;
 
 /**
  * Returns undefined if this host has no gateway for these options. Throws STATUS_UNREACHABLE if it
@@ -50,7 +55,7 @@ export async function fetchLocalGateway(
  * Asks each gateway on this host that the caller, root or the packaged unit runs. An answer is
  * undefined if its gateway is not running, or serves other clusters.
  */
-export function fetchTrustedGateways(
+function fetchTrustedGateways(
   config: Config,
   environment: NodeJS.ProcessEnv,
   timeoutMs: number,
@@ -127,4 +132,27 @@ function mayServe({ gateway }: GatewayStatus, config: Config): boolean {
   const named = Object.values(addressesOf(config)).flat();
   const urls = Object.values(gateway.clusters).flatMap(each => each.members.map(({ url }) => url));
   return named.length === 0 || isExample(config) || overlap(named, urls);
+}
+
+/**
+ * Returns the highest revision that a gateway on this host has seen at the primary. It would hold its
+ * clients below that, so a failover has to pass it. Never rejects.
+ */
+export async function readSeenRevision({
+  config,
+  logger,
+}: Context): Promise<SeenRevision | undefined> {
+  const withoutGateway = (error: unknown): [] => {
+    logger.warn({ reason: errorText(error) }, 'could not ask a gateway for its last revision');
+    return [];
+  };
+  const answers = fetchTrustedGateways(config, process.env, SEEN_TIMEOUT_MS);
+  const gateways = await Promise.all(answers.map(each => each.catch(withoutGateway)));
+  return gateways
+    .flat()
+    .flatMap(each => Object.values(each?.gateway.clusters ?? {}))
+    .flatMap(({ cluster_id: clusterId, last_revision: revision }) =>
+      clusterId === undefined || revision === undefined ? [] : { clusterId, revision },
+    )
+    .sort((a, b) => b.revision - a.revision)[0];
 }

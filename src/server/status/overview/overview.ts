@@ -6,8 +6,13 @@ import { modeFacts } from '../../../config/mode-facts.ts';
 import { outcomeOf } from '../../../promotion/outcome.ts';
 import { describeCopier } from '../../../promotion/copier-status.ts';
 import { findOldSourceProblem } from '../../../status/old-source-status.ts';
-import { configurationIn, hasLostSource, isBacklogKnown, isLagKnown } from '../figures.ts';
-import { fallbackPaths } from '../paths.ts';
+import {
+  configurationIn,
+  fallbackPaths,
+  hasLostSource,
+  isBacklogKnown,
+  isLagKnown,
+} from '../figures.ts';
 import { askActive, hasReturned, isUndoing, type Situation, situationOf } from '../situation.ts';
 import { type AssessedStatus, isReversedIn, type Status } from '../status.ts';
 import { LAG_WARNING_SECONDS } from '../verdict/conditions.ts';

@@ -21,9 +21,16 @@ import { describePrimary } from '../../../status/primary-status.ts';
 import { describeRehearsal } from '../../../status/rehearsal-status.ts';
 import type { WatchStatus, ZooKeeperStatus } from '../../../status/source-status.ts';
 import { describeHistory } from '../../../history/record/status.ts';
-import { hasLag, hasLearner, isBacklogKnown, isLagKnown, isSilent, POSITIONS } from '../figures.ts';
+import {
+  fallbackPaths,
+  hasLag,
+  hasLearner,
+  isBacklogKnown,
+  isLagKnown,
+  isSilent,
+  POSITIONS,
+} from '../figures.ts';
 import { describeConditions, describeVerdict } from '../overview/verdict.ts';
-import { fallbackPaths } from '../paths.ts';
 import { describeSaves } from '../saves.ts';
 import { type AssessedStatus, type CheckStatus, configuredName, type Status } from '../status.ts';
 import { describeSnapshot } from '../verdict/verdict.ts';
