@@ -40,18 +40,18 @@ export function addConnectionOptions(command: Command, table: 'history' | 'undo'
   // Suggested commands repeat the flags as `addOptions` sees them, between these two hooks.
   command.hook('preAction', () => setFlags(command, translateFlags(command, process.env)));
   return addOptions(command, table)
-    .hook('preAction', () => completeConnection(command, process.env))
+    .hook('preAction', () => completeConnection(command))
     .addHelpText('after', HELP);
 }
 
-async function completeConnection(command: Command, environment: NodeJS.ProcessEnv): Promise<void> {
+async function completeConnection(command: Command): Promise<void> {
   const flags = command.opts<EtcdctlFlags>();
   const line = CommandLine.of(command);
   const isUndo = command.name() === 'undo';
-  const { config, settings } = loadSettings(flags as GivenFlags, environment);
+  const { config, settings } = loadSettings(flags as GivenFlags, process.env);
   const hasPair = namesCluster(config);
   const target = targetOf(line, settings, isUndo);
-  const invocation = { flags, environment, credentials: config, target, hasPair };
+  const invocation = { flags, environment: process.env, credentials: config, target, hasPair };
   const { endpoints, added, notes } = applyVariables(invocation);
   for (const text of notes) printNote(text);
   for (const flag of TIMEOUT_FLAGS) if (line.has(flag)) printNote(`ignoring ${flag}`);
@@ -60,15 +60,15 @@ async function completeConnection(command: Command, environment: NodeJS.ProcessE
   if (!(endpoints || (hasPair && (isUndo || flags.fromCluster)))) return;
   const given = { ...config, ...added };
   if (endpoints && !hasPair && !impliesTls(given))
-    setFlags(command, await borrowCredentials(endpoints, given, environment));
-  const merged = loadConfig(command.opts(), environment);
+    setFlags(command, await borrowCredentials(endpoints, given));
+  const merged = loadConfig(command.opts(), process.env);
   if (flags.user && !hasPair && merged.sourceUser === undefined) {
     const corrected = CommandLine.of(command).move(flags.user[0], '--user', '--source-user');
     printNote(`--user selects a user's writes. To log in as that user, run:\n  ${corrected}`);
   }
   for (const side of ['source', 'dest'] as const) {
     const at = hasPair || side === 'dest' ? merged[`${side}Endpoints`] : (endpoints ?? []);
-    const login = await askForLogin(side, merged, at, environment);
+    const login = await askForLogin(side, merged, at);
     if (login !== undefined) command.setOptionValue(`${side}User`, login);
   }
 }
@@ -91,9 +91,8 @@ function targetOf(
 async function borrowCredentials(
   endpoints: readonly string[],
   given: Config,
-  environment: NodeJS.ProcessEnv,
 ): Promise<Credentials & Pick<EtcdctlFlags, 'endpoints'>> {
-  const side = trustedConfigs(given.dataDir, environment)
+  const side = trustedConfigs(given.dataDir, process.env)
     .flatMap(config => [config, swapSides(config)])
     .find(({ sourceEndpoints }) => endpoints.every(each => findListed(each, sourceEndpoints)));
   if (side === undefined) return {};
@@ -104,8 +103,8 @@ async function borrowCredentials(
   const urls = endpoints.map(each => findListed(each, sourceEndpoints)).join();
   const files = { endpoints: urls, sourceCacert, sourceCert, sourceKey };
   if (!takesLogin) return files;
-  const sourceUser = (await askForLogin('source', side, endpoints, environment)) ?? side.sourceUser;
-  const { user, password } = loadLogin('source', { ...side, sourceUser }, environment);
+  const sourceUser = (await askForLogin('source', side, endpoints)) ?? side.sourceUser;
+  const { user, password } = loadLogin('source', { ...side, sourceUser }, process.env);
   return { ...files, sourceUser: `${user}:${password}` };
 }
 
@@ -114,11 +113,10 @@ async function askForLogin(
   side: OptionPrefix,
   config: Config,
   endpoints: readonly string[],
-  environment: NodeJS.ProcessEnv,
 ): Promise<string | undefined> {
   const user = config[`${side}User`];
   if (user === undefined || user.includes(':') || endpoints.length === 0) return undefined;
-  const variable = passwordVariable(config.hasSwappedLogins ? 'dest' : side, environment);
+  const variable = passwordVariable(config.hasSwappedLogins ? 'dest' : side, process.env);
   if (config[`${side}PasswordFile`] || variable || !process.stdin.isTTY) return undefined;
   const prompt = printable(`Password of ${user} at ${endpoints.join()}: `);
   const password = await readLine(prompt, { input: process.stdin, output: process.stderr }, false);

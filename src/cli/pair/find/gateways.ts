@@ -55,22 +55,18 @@ export async function fetchLocalGateway(
  * Asks each gateway on this host that the caller, root or the packaged unit runs. An answer is
  * undefined if its gateway is not running, or serves other clusters.
  */
-function fetchTrustedGateways(
-  config: Config,
-  environment: NodeJS.ProcessEnv,
-  timeoutMs: number,
-): readonly Promise<GatewayStatus | undefined>[] {
+function fetchTrustedGateways(config: Config): readonly Promise<GatewayStatus | undefined>[] {
   const { dataDir } = config;
   const found = [
     ...lockedFoldersWith(GATEWAY_SOCKET).map(dirname).filter(isOwned),
     GATEWAY_DATA_DIR,
   ];
   const own = [dataDir.path, dataDir.suggestedForGateway.path];
-  return [...new Set([...own, ...found.filter(searchScope(environment))])]
+  return [...new Set([...own, ...found.filter(searchScope(process.env))])]
     .map(path => new DataDir(path))
     .filter(({ gateway }) => existsSync(gateway.path))
     .map(async each => {
-      const status = await fetchAt(each, timeoutMs);
+      const status = await fetchAt(each, SEEN_TIMEOUT_MS);
       return status && mayServe(status, config) ? status : undefined;
     });
 }
@@ -146,7 +142,7 @@ export async function readSeenRevision({
     logger.warn({ reason: errorText(error) }, 'could not ask a gateway for its last revision');
     return [];
   };
-  const answers = fetchTrustedGateways(config, process.env, SEEN_TIMEOUT_MS);
+  const answers = fetchTrustedGateways(config);
   const gateways = await Promise.all(answers.map(each => each.catch(withoutGateway)));
   return gateways
     .flat()
