@@ -13,8 +13,9 @@ import {
   statfs,
 } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { SyncerError, systemCode } from '../errors/errors.ts';
+import { SyncerError } from '../errors/errors.ts';
 import { formatBytes } from './units.ts';
+import { unlessMissing } from './unless-missing.ts';
 
 /**
  * Disk space that large files must leave free for the local log and the state. The process exits if
@@ -24,24 +25,14 @@ export const RESERVE_BYTES = 256 * 1024 ** 2;
 const REWRITE_CHUNK_BYTES = 1024 ** 2;
 
 /** Reads a text file, or returns undefined if it does not exist. */
-export async function readIfExists(path: string): Promise<string | undefined> {
-  try {
-    return await readFile(path, 'utf8');
-  } catch (error) {
-    if (systemCode(error) === 'ENOENT') return undefined;
-    throw error;
-  }
+export function readIfExists(path: string): Promise<string | undefined> {
+  return unlessMissing(readFile(path, 'utf8'));
 }
 
 /** Returns undefined if there is nothing at `path`, or if it belongs to another user. */
 export async function statIfOwned(path: string): Promise<Stats | undefined> {
-  try {
-    const stats = await lstat(path);
-    return stats.uid === (process.getuid?.() ?? stats.uid) ? stats : undefined;
-  } catch (error) {
-    if (systemCode(error) === 'ENOENT') return undefined;
-    throw error;
-  }
+  const stats = await unlessMissing(lstat(path));
+  return stats && stats.uid === (process.getuid?.() ?? stats.uid) ? stats : undefined;
 }
 
 /** Returns the space available to unprivileged users on a directory's file system. */
@@ -103,9 +94,7 @@ export async function syncFile(path: string): Promise<void> {
 /** Durably deletes a file, if it exists. */
 export async function removeFile(path: string): Promise<void> {
   await rm(path, { force: true });
-  await syncDirectory(dirname(path)).catch((error: unknown) => {
-    if (systemCode(error) !== 'ENOENT') throw error;
-  });
+  await unlessMissing(syncDirectory(dirname(path)));
 }
 
 /** Durably creates a directory and its missing parents, with mode 0700. */

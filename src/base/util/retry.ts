@@ -1,8 +1,8 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { isRetried } from '../errors/error-codes.ts';
 import { type SyncerError, toSyncerError } from '../errors/errors.ts';
 import type { Logger } from '../logger.ts';
 import { backoffMs } from './backoff.ts';
+import { pause } from './pause.ts';
 
 const INITIAL_DELAY_MS = 100;
 const MAX_DELAY_MS = 10_000;
@@ -23,7 +23,6 @@ export interface RetryOptions {
   readonly isPermanent?: (error: SyncerError) => boolean;
   readonly onRetry?: (error: SyncerError) => void;
   readonly maxDelayMs?: number;
-  readonly random?: () => number;
   readonly sleep?: (delayMs: number, signal: AbortSignal) => Promise<void>;
 }
 
@@ -37,8 +36,7 @@ export interface RetryOptions {
 export async function retry<T>(attempt: () => Promise<T>, options: RetryOptions): Promise<T> {
   const { logger, signal, what } = options;
   const isPermanent = options.isPermanent ?? (({ code }) => !isRetried(code));
-  const random = options.random ?? Math.random;
-  const pause = options.sleep ?? defaultSleep;
+  const sleep = options.sleep ?? pause;
   const limits = { firstMs: INITIAL_DELAY_MS, maxMs: options.maxDelayMs ?? MAX_DELAY_MS };
   let attempts = 0;
   let lastCode = '';
@@ -51,7 +49,7 @@ export async function retry<T>(attempt: () => Promise<T>, options: RetryOptions)
       const error = toSyncerError(cause);
       if (isPermanent(error)) throw error;
       const ceiling = backoffMs(failures, limits);
-      const delayMs = Math.ceil(random() * ceiling);
+      const delayMs = Math.ceil(Math.random() * ceiling);
       attempts = error.code === lastCode ? attempts + 1 : 1;
       lastCode = error.code;
       if (Number.isInteger(Math.log2(attempts))) {
@@ -62,7 +60,7 @@ export async function retry<T>(attempt: () => Promise<T>, options: RetryOptions)
         else logger.info(fields, text);
       }
       options.onRetry?.(error);
-      await pause(delayMs, signal);
+      await sleep(delayMs, signal);
     }
   }
 }
@@ -76,14 +74,4 @@ export function retryFileAccess<T>(
   const isPermanent = ({ code }: SyncerError): boolean =>
     code !== 'DATA_DIR' || ++attempts === FILE_ATTEMPTS;
   return retry(attempt, { ...options, isPermanent });
-}
-
-async function defaultSleep(delayMs: number, signal: AbortSignal): Promise<void> {
-  try {
-    await sleep(delayMs, undefined, { signal });
-  } catch (error) {
-    // On abort, throw the signal's reason instead of the timer's AbortError.
-    signal.throwIfAborted();
-    throw error;
-  }
 }

@@ -2,6 +2,7 @@ import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
+import { Condition } from '../../base/util/condition.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import { NO_LEASE } from '../../etcd/client/own-writes.ts';
@@ -71,7 +72,7 @@ export class Leadership implements WriteGate {
   #timer: NodeJS.Timeout | undefined;
   #running: Promise<void> = Promise.resolve();
   #resigning: Promise<void> | undefined;
-  readonly #waiting = new Set<() => void>();
+  readonly #changed = new Condition();
 
   constructor(options: LeadershipOptions, lease: LeaderLease) {
     this.#options = options;
@@ -149,17 +150,9 @@ export class Leadership implements WriteGate {
 
   /** Waits until the leadership is held, lost or resigned. Returns true if it is held. */
   async settled(signal: AbortSignal): Promise<boolean> {
-    while (!this.isHeld && this.#successor === undefined && !this.#isStopped) {
-      signal.throwIfAborted();
-      await new Promise<void>(resolve => {
-        const wake = (): void => {
-          signal.removeEventListener('abort', wake);
-          resolve();
-        };
-        this.#waiting.add(wake);
-        signal.addEventListener('abort', wake);
-      });
-    }
+    const isSettled = (): boolean =>
+      this.isHeld || this.#successor !== undefined || this.#isStopped;
+    while (!isSettled()) await this.#changed.until(isSettled, { signal });
     return this.isHeld;
   }
 
@@ -178,7 +171,7 @@ export class Leadership implements WriteGate {
     clearTimeout(this.#timer);
     this.#closeStream();
     await this.#running;
-    this.#wakeWaiters();
+    this.#changed.notify();
     if (this.#successor !== undefined) return;
     this.#deadlineMs = 0;
     try {
@@ -211,7 +204,7 @@ export class Leadership implements WriteGate {
       const { code, message } = toSyncerError(error);
       logger.debug({ code, reason: message }, 'could not renew the leader lease');
     }
-    this.#wakeWaiters();
+    this.#changed.notify();
   }
 
   async #findLeader(): Promise<Leader | undefined> {
@@ -256,7 +249,7 @@ export class Leadership implements WriteGate {
     // The lease has expired. The next renewal will find the key missing.
     if (toNumber(response.TTL) <= 0) return;
     this.#deadlineMs = Math.max(this.#deadlineMs, this.#sentAtMs + toNumber(response.TTL) * 1_000);
-    this.#wakeWaiters();
+    this.#changed.notify();
   }
 
   #onStreamEnd(stream: KeepAliveStream, error?: ServiceError): void {
@@ -306,12 +299,6 @@ export class Leadership implements WriteGate {
     this.#successor = successor;
     this.#isStopped = true;
     this.#closeStream();
-  }
-
-  #wakeWaiters(): void {
-    if (!this.isHeld && this.#successor === undefined && !this.#isStopped) return;
-    for (const resolve of this.#waiting) resolve();
-    this.#waiting.clear();
   }
 }
 

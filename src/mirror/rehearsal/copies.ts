@@ -1,8 +1,9 @@
 import { readdir, rm } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
-import { errorText, systemCode } from '../../base/errors/errors.ts';
+import { errorText } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { syncDirectory } from '../../base/util/files.ts';
+import { unlessMissing } from '../../base/util/unless-missing.ts';
 import { readSavedChanges, type SavedChanges } from '../../old-source/save.ts';
 import { SUMMARY_FILE } from '../../storage/saves/summary.ts';
 
@@ -61,10 +62,5 @@ export class RehearsalCopies {
 }
 
 async function namesIn(folder: string): Promise<string[]> {
-  try {
-    return await readdir(folder);
-  } catch (error) {
-    if (systemCode(error) === 'ENOENT') return [];
-    throw error;
-  }
+  return (await unlessMissing(readdir(folder))) ?? [];
 }

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { SyncerError, systemCode } from '../../base/errors/errors.ts';
 import { restoreOwnership } from '../../base/util/files.ts';
 import { type SocketPath, socketPath } from '../../base/util/socket-path.ts';
+import { unlessMissing } from '../../base/util/unless-missing.ts';
 
 export const LOCK_SOCKET = 'lock';
 
@@ -50,7 +51,7 @@ async function acquire(dir: string, path: string): Promise<Server> {
     if (server === undefined && (await isAlive(path))) {
       throw new SyncerError('LOG_LOCKED', `${dir} is in use by another process`);
     }
-    if (server === undefined) await removeStale(path);
+    if (server === undefined) await unlessMissing(unlink(path));
   }
   throw new SyncerError('LOG_LOCKED', `another process is trying to lock ${dir}`);
 }
@@ -90,12 +91,7 @@ async function stillOwnsSocket(path: string): Promise<boolean> {
 }
 
 async function inode(path: string): Promise<bigint | undefined> {
-  try {
-    return (await stat(path, { bigint: true })).ino;
-  } catch (error) {
-    if (systemCode(error) === 'ENOENT') return undefined;
-    throw error;
-  }
+  return (await unlessMissing(stat(path, { bigint: true })))?.ino;
 }
 
 function isAlive(path: string): Promise<boolean> {
@@ -109,14 +105,6 @@ function isAlive(path: string): Promise<boolean> {
     // backlog fills up, which gives EAGAIN.
     socket.once('error', error => resolve(!STALE_SOCKET_CODES.includes(systemCode(error))));
   });
-}
-
-async function removeStale(path: string): Promise<void> {
-  try {
-    await unlink(path);
-  } catch (error) {
-    if (systemCode(error) !== 'ENOENT') throw error;
-  }
 }
 
 function lockOf(dir: string, server: Server, name: SocketPath): DirectoryLock {

@@ -1,7 +1,7 @@
-import { readdir, readFile, rm } from 'node:fs/promises';
+import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
-import { makeDirectory, replaceFile, syncDirectory } from '../../base/util/files.ts';
+import { makeDirectory, readIfExists, replaceFile, syncDirectory } from '../../base/util/files.ts';
 
 const CURRENT = 'CURRENT';
 const FIRST = '0';
@@ -89,9 +89,8 @@ export class Generations {
 
 async function readCurrent(path: string): Promise<string> {
   try {
-    return (await readFile(path, 'utf8')).trim();
+    return (await readIfExists(path))?.trim() ?? FIRST;
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return FIRST;
     throw new SyncerError('DATA_DIR', `${path}: ${errorText(error)}`, {}, { cause: error });
   }
 }

@@ -1,6 +1,8 @@
-import { open, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { open, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { SyncerError, systemCode } from '../../base/errors/errors.ts';
+import { SyncerError } from '../../base/errors/errors.ts';
+import { readIfExists } from '../../base/util/files.ts';
+import { unlessMissing } from '../../base/util/unless-missing.ts';
 
 const FILE = 'data.mdb';
 /**
@@ -57,23 +59,13 @@ export async function removeStateFile(dir: string): Promise<void> {
 }
 
 async function sizeOf(path: string): Promise<number | undefined> {
-  try {
-    return (await stat(path)).size;
-  } catch (error) {
-    if (systemCode(error) === 'ENOENT') return undefined;
-    throw error;
-  }
+  return (await unlessMissing(stat(path)))?.size;
 }
 
 /** Returns 0 if no size was recorded, or a crash left the file incomplete. */
 async function recordedSize(dir: string): Promise<number> {
-  try {
-    const text = await readFile(join(dir, SIZE_FILE), 'utf8');
-    return /^\d{1,15}$/.test(text) ? Number(text) : 0;
-  } catch (error) {
-    if (systemCode(error) === 'ENOENT') return 0;
-    throw error;
-  }
+  const text = (await readIfExists(join(dir, SIZE_FILE))) ?? '';
+  return /^\d{1,15}$/.test(text) ? Number(text) : 0;
 }
 
 /**
