@@ -171,12 +171,8 @@ export class Cluster {
   async survey(signal: AbortSignal = new AbortController().signal): Promise<readonly Answer[]> {
     const { config, logger } = this.#context;
     await this.#identities.load(logger);
-    const tls = await TlsSource.open(clientFilesOf(this.#side, config), logger);
-    try {
-      return await this.#selector(tls, {}).survey(signal);
-    } finally {
-      tls.close();
-    }
+    using tls = await TlsSource.open(clientFilesOf(this.#side, config), logger);
+    return await this.#selector(tls, {}).survey(signal);
   }
 
   /**

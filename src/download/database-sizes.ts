@@ -122,6 +122,10 @@ export class DatabaseSizes {
     this.#tls.close();
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   #urlsOf(members: readonly SizedMember[]): readonly string[] {
     const advertised = members.flatMap(({ clientUrls }) => clientUrls.filter(isHttp).map(urlOf));
     return [...new Set([...this.#endpoints, ...advertised])];

@@ -37,14 +37,10 @@ function recordedLog(context: Context, storage: Storage, clusterId: bigint): Rec
       const text = `the primary's database has ${formatBytes(toNumber(dbSize))}, but the free disk space allows for ${formatBytes(Math.max(0, maxBytes))}`;
       throw new Error(text);
     }
-    const sizes = await DatabaseSizes.open(context);
-    try {
-      using majority = majorityOf(context, client, clusterId);
-      const policy = transferPolicyOf(context);
-      return (await saveAgreedSnapshot(majority, { sizes, dir, policy, signal })).file;
-    } finally {
-      sizes.close();
-    }
+    using sizes = await DatabaseSizes.open(context);
+    using majority = majorityOf(context, client, clusterId);
+    const policy = transferPolicyOf(context);
+    return (await saveAgreedSnapshot(majority, { sizes, dir, policy, signal })).file;
   };
   return {
     ...storage,

@@ -1,3 +1,4 @@
+import { addAbortListener } from 'node:events';
 import { SyncerError } from '../base/errors/errors.ts';
 import {
   collectFindings,
@@ -147,71 +148,63 @@ async function* checkStandby(
 ): AsyncGenerator<Finding> {
   const { config, logger, signal, isStandalone } = options;
   using source = await openSource(options);
-  const peers = await openPeerClient(standbyPeerSettings(config), logger);
+  using peers = await openPeerClient(standbyPeerSettings(config), logger);
   const { http, tls } = peers;
-  const close = (): void => {
-    for (const part of [source, http, tls]) part.close();
-  };
   // Closing the connections makes in-flight requests fail immediately.
-  signal.addEventListener('abort', close);
-  try {
-    const { standbyPeers: urls } = config;
-    yield* await collectFindings('standby members', () =>
-      checkMembers('standby', urls, tls, signal),
-    );
-    yield* await checkPeerKey(config.standbyListenPeerUrls, urls, tls.material);
-    yield* await collectFindings('standby certificates', () =>
-      checkServerCertificates('standby', serversOfStandby(config)),
-    );
-    let cluster: StandbyCluster | undefined;
-    let planned: StandbyCluster | undefined;
-    yield* await collectFindings('standby', async () => {
-      const adoption = config.managesStandby && (await checkAdoption(options, peers));
-      if (adoption) {
-        ({ planned } = adoption);
-        return adoption.finding;
-      }
-      cluster = await discoverUnlessPromoted(options, http, identity?.clusterId);
-      if (cluster === undefined) return unknown('standby', 'it no longer has virtual members');
-      // Another instance is promoting the standby, and this one will copy its record.
-      if (config.ha && isBeingPromoted(cluster)) return ok('standby', 'being promoted');
-      requireMajority(cluster);
-      if (config.ha && !config.managesStandby)
-        firstOwnMember(cluster, standbyAdvertiseUrls(config));
-      // `run` asks the same before it replaces any data.
-      const caveat =
-        isStandalone && isSeeded(cluster) && (await checkHistory(options, source, cluster));
-      return caveat || describe(cluster);
-    });
-    const standby = cluster ?? planned;
-    if (standby === undefined || signal.aborted) return;
-    yield* await collectFindings('standby releases', async () => {
-      const { members } = await describeSource(config, source);
-      const voters = members.filter(({ isLearner }) => !isLearner);
-      signal.throwIfAborted();
-      const releases = await checkVersions(config, source, http, standby, voters);
-      signal.throwIfAborted();
-      const limits = await orAborted(
-        checkLimits(options, source, voters, { members: standby.real, http, peerTls: tls }),
-        signal,
-      );
-      const forwarding = checkForwarding(config.forwardWrites, voters, standby.real);
-      const switchover = await checkSwitchover(options, voters.length, flagPrefix);
-      return [releases, ...limits, forwarding, switchover];
-    });
-    const own = standby.virtual.filter(
-      member => !config.ha || isOwn(member, standbyAdvertiseUrls(config)),
-    );
-    if (isStandalone && planned === undefined && own.length > 0) {
-      const dialed = own.flatMap(({ peerUrls }) => peerUrls).join(', ');
-      const about = { check: 'standby reaches us', code: 'STANDBY_NOT_DIALED' } as const;
-      yield* await collectFindings(about.check, () =>
-        checkInbound(config.dataDir, config.standbyListenPeerUrls, dialed, true, signal, about),
-      );
+  using _ = addAbortListener(signal, () => {
+    source.close();
+    http.close();
+  });
+  const { standbyPeers: urls } = config;
+  yield* await collectFindings('standby members', () => checkMembers('standby', urls, tls, signal));
+  yield* await checkPeerKey(config.standbyListenPeerUrls, urls, tls.material);
+  yield* await collectFindings('standby certificates', () =>
+    checkServerCertificates('standby', serversOfStandby(config)),
+  );
+  let cluster: StandbyCluster | undefined;
+  let planned: StandbyCluster | undefined;
+  yield* await collectFindings('standby', async () => {
+    const adoption = config.managesStandby && (await checkAdoption(options, peers));
+    if (adoption) {
+      ({ planned } = adoption);
+      return adoption.finding;
     }
-  } finally {
-    signal.removeEventListener('abort', close);
-    close();
+    cluster = await discoverUnlessPromoted(options, http, identity?.clusterId);
+    if (cluster === undefined) return unknown('standby', 'it no longer has virtual members');
+    // Another instance is promoting the standby, and this one will copy its record.
+    if (config.ha && isBeingPromoted(cluster)) return ok('standby', 'being promoted');
+    requireMajority(cluster);
+    if (config.ha && !config.managesStandby) firstOwnMember(cluster, standbyAdvertiseUrls(config));
+    // `run` asks the same before it replaces any data.
+    const caveat =
+      isStandalone && isSeeded(cluster) && (await checkHistory(options, source, cluster));
+    return caveat || describe(cluster);
+  });
+  const standby = cluster ?? planned;
+  if (standby === undefined || signal.aborted) return;
+  yield* await collectFindings('standby releases', async () => {
+    const { members } = await describeSource(config, source);
+    const voters = members.filter(({ isLearner }) => !isLearner);
+    signal.throwIfAborted();
+    const releases = await checkVersions(config, source, http, standby, voters);
+    signal.throwIfAborted();
+    const limits = await orAborted(
+      checkLimits(options, source, voters, { members: standby.real, http, peerTls: tls }),
+      signal,
+    );
+    const forwarding = checkForwarding(config.forwardWrites, voters, standby.real);
+    const switchover = await checkSwitchover(options, voters.length, flagPrefix);
+    return [releases, ...limits, forwarding, switchover];
+  });
+  const own = standby.virtual.filter(
+    member => !config.ha || isOwn(member, standbyAdvertiseUrls(config)),
+  );
+  if (isStandalone && planned === undefined && own.length > 0) {
+    const dialed = own.flatMap(({ peerUrls }) => peerUrls).join(', ');
+    const about = { check: 'standby reaches us', code: 'STANDBY_NOT_DIALED' } as const;
+    yield* await collectFindings(about.check, () =>
+      checkInbound(config.dataDir, config.standbyListenPeerUrls, dialed, true, signal, about),
+    );
   }
 }
 
@@ -242,15 +235,13 @@ async function checkSwitchover(
   const finding = checkSwitchoverOptions(config, voters, flagPrefix);
   // Within `run`, binding the ports could get in the way of a switchover.
   if (finding.state !== 'ok' || !isStandalone) return finding;
-  const tls = await TlsSource.open(peerFilesOf(config), logger);
+  using tls = await TlsSource.open(peerFilesOf(config), logger);
   try {
     await checkListenUrls(config.switchoverListenPeerUrls, tls, logger);
     return finding;
   } catch (error) {
     if (!(error instanceof SyncerError)) throw error;
     return warning(finding.check, 'SWITCHOVER_PORTS', error.message);
-  } finally {
-    tls.close();
   }
 }
 

@@ -142,6 +142,10 @@ export class TlsSource {
     clearInterval(this.#timer);
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   #reportExpired(): void {
     for (const expired of findExpiredCertificates(this.#files, this.#material, Date.now())) {
       const { file, subject, from, until } = expired;

@@ -50,13 +50,9 @@ async function tryAtStandby(
     .map(urlOf)
     // Never send a token in clear text that TLS has protected so far.
     .filter(url => url.startsWith('https:') || !urlOf(primary.endpoint).startsWith('https:'));
-  const tls = await TlsSource.open(clientFilesOf('dest', config), logger);
-  try {
-    const results = await Promise.all(urls.map(url => tryAtMember(url, tls, token)));
-    return TOKEN_TRIALS.find(each => results.includes(each)) ?? 'untried';
-  } finally {
-    tls.close();
-  }
+  using tls = await TlsSource.open(clientFilesOf('dest', config), logger);
+  const results = await Promise.all(urls.map(url => tryAtMember(url, tls, token)));
+  return TOKEN_TRIALS.find(each => results.includes(each)) ?? 'untried';
 }
 
 async function tryAtMember(url: string, tls: TlsSource, initialToken: string): Promise<TokenTrial> {

@@ -1,3 +1,4 @@
+import { addAbortListener } from 'node:events';
 import { collectFindings, type Finding, skipped, unread } from '../../base/errors/finding.ts';
 import type { SourceIdentity } from '../../base/model/source-identity.ts';
 import { pause } from '../../base/util/pause.ts';
@@ -36,19 +37,13 @@ export async function* raftPreflight(
 ): AsyncGenerator<Finding, SourceIdentity | undefined> {
   const { config, signal } = options;
   yield* checkPeerPort(config);
-  const source = await openSource(options);
-  const close = (): void => source.close();
+  using source = await openSource(options);
   // Closing the source fails in-flight requests immediately.
-  signal.addEventListener('abort', close);
-  try {
-    yield* await collectFindings('peer certificate', () =>
-      checkPeerCertificate(config, source.peerTls),
-    );
-    return yield* checkSourceCluster(options, source);
-  } finally {
-    signal.removeEventListener('abort', close);
-    close();
-  }
+  using _ = addAbortListener(signal, () => source.close());
+  yield* await collectFindings('peer certificate', () =>
+    checkPeerCertificate(config, source.peerTls),
+  );
+  return yield* checkSourceCluster(options, source);
 }
 
 /** Returns the source's identity, or undefined if it does not answer. */

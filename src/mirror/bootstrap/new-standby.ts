@@ -98,18 +98,14 @@ export class NewStandby {
    */
   async #download({ snapshots }: Storage): Promise<VerifiedSnapshot> {
     using client = await sourceCluster(this.#options).connect();
-    const sizes = await DatabaseSizes.open(this.#options);
-    try {
-      return await saveIntactSnapshot({
-        client,
-        sizes,
-        dir: snapshots.dir,
-        policy: transferPolicyOf(this.#options),
-        signal: this.#abort.signal,
-      });
-    } finally {
-      sizes.close();
-    }
+    using sizes = await DatabaseSizes.open(this.#options);
+    return await saveIntactSnapshot({
+      client,
+      sizes,
+      dir: snapshots.dir,
+      policy: transferPolicyOf(this.#options),
+      signal: this.#abort.signal,
+    });
   }
 
   async #build(

@@ -10,11 +10,7 @@ export async function readQuota(
   { header, dbSizeQuota }: pb.StatusResponse,
 ): Promise<number | undefined> {
   if (Number(dbSizeQuota) > 0) return Number(dbSizeQuota);
-  const sizes = await DatabaseSizes.open({ ...context, config: reverseConfig(context.config) });
-  try {
-    const [size] = await sizes.read([{ id: toId(header?.member_id), clientUrls: [] }]);
-    return size?.quotaBytes;
-  } finally {
-    sizes.close();
-  }
+  using sizes = await DatabaseSizes.open({ ...context, config: reverseConfig(context.config) });
+  const [size] = await sizes.read([{ id: toId(header?.member_id), clientUrls: [] }]);
+  return size?.quotaBytes;
 }

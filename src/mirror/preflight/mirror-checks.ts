@@ -1,3 +1,4 @@
+import { addAbortListener } from 'node:events';
 import { collectFindings, type Finding, ok, unknown } from '../../base/errors/finding.ts';
 import type { SourceIdentity } from '../../base/model/source-identity.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
@@ -47,33 +48,26 @@ export async function* mirrorPreflight(
   if (options.isStandalone) yield* await checkSkipCompaction(options);
   if (options.isStandalone && identity !== undefined) yield* await checkClients(options);
   const hasSourceEndpoints = config.sourceEndpoints.length > 0;
-  const source = hasSourceEndpoints ? await sourceCluster(options).connect() : undefined;
-  const destination = await destinationCluster(options).connect();
-  const destTls = await TlsSource.open(tlsFilesOf('dest', config), logger);
-  const close = (): void => {
+  using source = hasSourceEndpoints ? await sourceCluster(options).connect() : undefined;
+  using destination = await destinationCluster(options).connect();
+  using destTls = await TlsSource.open(tlsFilesOf('dest', config), logger);
+  // Closing the clients fails the requests in flight immediately.
+  using _ = addAbortListener(signal, () => {
     source?.close();
     destination.close();
-    destTls.close();
-  };
-  // Closing the clients fails the requests in flight immediately.
-  signal.addEventListener('abort', close);
-  try {
-    // Skipped in `run`, which checks the prefixes against its local copy of the source instead.
-    if (options.isStandalone && identity !== undefined && config.source !== 'zookeeper') {
-      yield* await collectFindings('prefixes', () =>
-        checkPrefixes(
-          config,
-          source === undefined
-            ? 'reading keys needs --source-endpoints'
-            : async prefix => (await countKeys(source, prefix)) > 0,
-        ),
-      );
-    }
-    if (!signal.aborted) yield* checkDestination(options, source, destination, destTls, identity);
-  } finally {
-    signal.removeEventListener('abort', close);
-    close();
+  });
+  // Skipped in `run`, which checks the prefixes against its local copy of the source instead.
+  if (options.isStandalone && identity !== undefined && config.source !== 'zookeeper') {
+    yield* await collectFindings('prefixes', () =>
+      checkPrefixes(
+        config,
+        source === undefined
+          ? 'reading keys needs --source-endpoints'
+          : async prefix => (await countKeys(source, prefix)) > 0,
+      ),
+    );
   }
+  if (!signal.aborted) yield* checkDestination(options, source, destination, destTls, identity);
 }
 
 async function* checkDestination(

@@ -47,19 +47,15 @@ export async function rehearsalWarnings(
 
 /** etcd counts streams, but not who has opened them, nor who only reads. */
 async function countWatches(context: Context, client: EtcdClient): Promise<number> {
-  const sizes = await DatabaseSizes.open({ ...context, config: reverseConfig(context.config) });
-  try {
-    const members = (await client.memberList()).members.map(({ ID, clientURLs, isLearner }) => ({
-      id: toId(ID),
-      clientUrls: clientURLs ?? [],
-      isLearner: isLearner === true,
-    }));
-    const { watches, isPartial } = await sizes.clientStreams(members);
-    const others = watches - client.openWatches;
-    if (others > 0) return others;
-    if (isPartial) throw new Error('a member has not served its metrics');
-    return 0;
-  } finally {
-    sizes.close();
-  }
+  using sizes = await DatabaseSizes.open({ ...context, config: reverseConfig(context.config) });
+  const members = (await client.memberList()).members.map(({ ID, clientURLs, isLearner }) => ({
+    id: toId(ID),
+    clientUrls: clientURLs ?? [],
+    isLearner: isLearner === true,
+  }));
+  const { watches, isPartial } = await sizes.clientStreams(members);
+  const others = watches - client.openWatches;
+  if (others > 0) return others;
+  if (isPartial) throw new Error('a member has not served its metrics');
+  return 0;
 }

@@ -1,3 +1,4 @@
+import { addAbortListener } from 'node:events';
 import type { ServiceError } from '@grpc/grpc-js';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -96,9 +97,7 @@ export class KeyRestorer {
       filters: [pb.WatchCreateRequest.FilterType.NOPUT],
     });
     const { endpoint } = client;
-    const cancel = (): void => stream.cancel();
-    signal.addEventListener('abort', cancel, { once: true });
-    if (signal.aborted) cancel();
+    using _abort = addAbortListener(signal, () => stream.cancel());
     try {
       return await new Promise<never>((_, reject) => {
         stream.on('data', (response: pb.WatchResponse) => {
@@ -111,7 +110,6 @@ export class KeyRestorer {
         stream.on('end', () => reject(new Error('the watch ended')));
       });
     } finally {
-      signal.removeEventListener('abort', cancel);
       stream.cancel();
     }
   }

@@ -111,14 +111,10 @@ async function listAs(
   endpoint: string,
   login: Login,
 ): Promise<ClusterView> {
-  const tls = await TlsSource.open(clientFilesOf('dest', config), logger);
-  try {
-    using client = connectToMember(endpoint, tls, { deadlineMs: DEADLINE_MS, ...login });
-    client.requiresLeader = false;
-    return await listMembers(client, { linearizable: false });
-  } finally {
-    tls.close();
-  }
+  using tls = await TlsSource.open(clientFilesOf('dest', config), logger);
+  using client = connectToMember(endpoint, tls, { deadlineMs: DEADLINE_MS, ...login });
+  client.requiresLeader = false;
+  return await listMembers(client, { linearizable: false });
 }
 
 /**

@@ -33,7 +33,7 @@ export async function resolveAutoPrefixes(context: Context): Promise<Config> {
   const { config, logger } = context;
   if (config.prefix.join() !== AUTO) return config;
   const clusterId = await config.dataDir.clusterId();
-  const client = await sourceCluster(context).connect({ clusterId });
+  using client = await sourceCluster(context).connect({ clusterId });
   try {
     const prefixes = await readablePrefixes(client, logger);
     return { ...config, prefix: prefixes.map(textOf).filter(prefix => prefix !== '') };
@@ -46,8 +46,6 @@ export async function resolveAutoPrefixes(context: Context): Promise<Config> {
       "could not read the source user's permissions, using the previously watched prefixes",
     );
     return { ...config, prefix: watched.filter(prefix => prefix !== '') };
-  } finally {
-    client.close();
   }
 }
 

@@ -29,14 +29,10 @@ import { WatchState } from './watch-state.ts';
 /** Identifies the cluster that answers at the source's client URLs. */
 export const identifyByClientUrls: IdentifySource = async context => {
   const { config } = context;
-  const client = await sourceCluster(context).connect();
-  try {
-    const [range] = rangesOf(config);
-    const { clusterId } = await readHeader(client, range?.start || FROM_KEY);
-    return { clusterId, memberIds: await memberIdsOf(client) };
-  } finally {
-    client.close();
-  }
+  using client = await sourceCluster(context).connect();
+  const [range] = rangesOf(config);
+  const { clusterId } = await readHeader(client, range?.start || FROM_KEY);
+  return { clusterId, memberIds: await memberIdsOf(client) };
 };
 
 /**
@@ -56,20 +52,16 @@ export async function verifyWatchedHistory(
   } = (await readWatchState(config.dataDir.watch)) ?? {};
   using client = await sourceCluster(context).connect({ clusterId });
   const readableKey = rangesOf(config)[0]?.start || FROM_KEY;
-  const sizes = await DatabaseSizes.open(context);
-  try {
-    const options = {
-      client,
-      raftFromMetrics: () => sizes.raftPosition(client.endpoint),
-      queries: new SourceQueries({ context, client, readableKey }, signal),
-      isFull: true,
-      known: () => ({ record: history, revisions: [completeUpTo, index], fingerprint }),
-      signal,
-    };
-    await observeSource(options);
-  } finally {
-    sizes.close();
-  }
+  using sizes = await DatabaseSizes.open(context);
+  const options = {
+    client,
+    raftFromMetrics: () => sizes.raftPosition(client.endpoint),
+    queries: new SourceQueries({ context, client, readableKey }, signal),
+    isFull: true,
+    known: () => ({ record: history, revisions: [completeUpTo, index], fingerprint }),
+    signal,
+  };
+  await observeSource(options);
 }
 
 /** Returns the IDs of the source's members, or none if the source user may not list them. */

@@ -1,3 +1,4 @@
+import { addAbortListener } from 'node:events';
 import { status as grpcStatus } from '@grpc/grpc-js';
 import { SyncerError } from '../../../base/errors/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
@@ -179,9 +180,7 @@ export class RangeWatch {
         else attempt.fail(error ?? new SyncerError('SOURCE_UNREACHABLE', 'the watch ended'));
       },
     });
-    const abort = (): void => attempt.fail(signal.reason);
-    signal.addEventListener('abort', abort);
-    if (signal.aborted) abort();
+    using _ = addAbortListener(signal, () => attempt.fail(signal.reason));
     const timer = setTimeout(() => {
       const text = `the primary did not confirm the watch within ${CREATE_TIMEOUT_MS / 1_000} s`;
       if (attempt.stage === 'creating') this.reopen(new SyncerError('SOURCE_UNREACHABLE', text));
@@ -190,7 +189,6 @@ export class RangeWatch {
       return await attempt.ended;
     } finally {
       clearTimeout(timer);
-      signal.removeEventListener('abort', abort);
       attempt.stream.cancel(grpcStatus.CANCELLED, 'the watch is no longer needed');
     }
   }

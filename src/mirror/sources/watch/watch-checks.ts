@@ -40,18 +40,14 @@ export async function* watchPreflight(
     return ok('source', `cluster ${identity.clusterId.toString(16)} answers at its client URLs`);
   });
   if (identity === undefined || signal.aborted) return undefined;
-  const client = await sourceCluster(options).connect();
-  try {
-    yield* await collectFindings('source keys', () => checkKeyAccess(options, client));
-    yield* await collectFindings('source leases', () => checkLeaseAccess(client));
-    yield* await collectFindings('source users', () => checkUserAccess(client));
-    yield* await collectFindings('source release', () => checkVersion(client));
-    yield* await collectFindings('source proxy', () => checkProxy(options, client));
-    if (config.source === 'watch')
-      yield* await collectFindings(DISK_SPACE_CHECK, () => checkSpace(options, client));
-  } finally {
-    client.close();
-  }
+  using client = await sourceCluster(options).connect();
+  yield* await collectFindings('source keys', () => checkKeyAccess(options, client));
+  yield* await collectFindings('source leases', () => checkLeaseAccess(client));
+  yield* await collectFindings('source users', () => checkUserAccess(client));
+  yield* await collectFindings('source release', () => checkVersion(client));
+  yield* await collectFindings('source proxy', () => checkProxy(options, client));
+  if (config.source === 'watch')
+    yield* await collectFindings(DISK_SPACE_CHECK, () => checkSpace(options, client));
   yield* await collectFindings('source certificates', () =>
     checkServerCertificates('source', serversOfSource(config, [])),
   );

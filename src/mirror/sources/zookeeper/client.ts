@@ -257,6 +257,10 @@ export class ZooKeeperClient {
     this.#end(new SyncerError('SOURCE_UNREACHABLE', 'the ZooKeeper session was closed'));
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
   async #handshake(): Promise<void> {
     const connection = this.#connection;
     // Protocol version, last zxid seen, timeout, session ID (0 = new), password, and read-only

@@ -1,3 +1,4 @@
+import { addAbortListener } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { errorText, SyncerError } from '../../../base/errors/errors.ts';
@@ -67,10 +68,7 @@ export class Connection {
             ...clientOptions(tls.material),
             servername: serverName(host),
           });
-    const abort = (): void => {
-      socket.destroy();
-    };
-    signal.addEventListener('abort', abort);
+    using _ = addAbortListener(signal, () => socket.destroy());
     try {
       await new Promise<void>((resolve, reject) => {
         socket.setTimeout(CONNECT_TIMEOUT_MS, () => reject(new Error('connection timed out')));
@@ -86,8 +84,6 @@ export class Connection {
       const text = `${describeAddress(address)}: ${errorText(error)}`;
       const failure = new SyncerError('SOURCE_UNREACHABLE', text, {}, { cause: error });
       throw (await diagnoseTlsFailure(address, error)) ?? failure;
-    } finally {
-      signal.removeEventListener('abort', abort);
     }
   }
 

@@ -36,39 +36,35 @@ export async function findDestinationDivergence(
   // A destination that has failed over may lack any write.
   if (seeding?.succession !== undefined) return undefined;
   const { config, logger } = context;
-  const client = await destinationCluster(context).connect();
+  using client = await destinationCluster(context).connect();
   const filter = keyFilterOf(config);
   // The tree's nodes that the destination has, by slot (a node's ID in the tree).
   const presentSlots = new Set<number>();
   // Requires that at least one replicated node still exists in the ensemble.
   const survivors = new Survivors();
-  try {
-    const pages = targetPages({
-      client: client.bulk,
-      filter,
-      after: '' as ByteString,
-      keysOnly: false,
-      retry: (what, attempt) => retry(attempt, { what, logger, signal }),
-    });
-    for await (const page of pages) {
-      for (const [key, { value, lease }] of page) {
-        const path = Buffer.from(filter.unmap(key), 'latin1');
-        const node = tree.find(path);
-        if (node !== undefined) presentSlots.add(node.slot);
-        // Where other writers have keys too, only missing keys are evidence.
-        if (lease !== 0n || isShared || (hasOtherWriters && node === undefined)) continue;
-        survivors.count(node, index);
-        if (isDubboDirectory(key, value)) continue;
-        const isConsistent =
-          node === undefined
-            ? isAccountedFor(path, tree, index)
-            : node.modified > index || tree.hasValue(path, value);
-        if (!isConsistent)
-          return `the standby's key ${JSON.stringify(key)} does not match the ensemble's tree at ${hex(index)}`;
-      }
+  const pages = targetPages({
+    client: client.bulk,
+    filter,
+    after: '' as ByteString,
+    keysOnly: false,
+    retry: (what, attempt) => retry(attempt, { what, logger, signal }),
+  });
+  for await (const page of pages) {
+    for (const [key, { value, lease }] of page) {
+      const path = Buffer.from(filter.unmap(key), 'latin1');
+      const node = tree.find(path);
+      if (node !== undefined) presentSlots.add(node.slot);
+      // Where other writers have keys too, only missing keys are evidence.
+      if (lease !== 0n || isShared || (hasOtherWriters && node === undefined)) continue;
+      survivors.count(node, index);
+      if (isDubboDirectory(key, value)) continue;
+      const isConsistent =
+        node === undefined
+          ? isAccountedFor(path, tree, index)
+          : node.modified > index || tree.hasValue(path, value);
+      if (!isConsistent)
+        return `the standby's key ${JSON.stringify(key)} does not match the ensemble's tree at ${hex(index)}`;
     }
-  } finally {
-    client.close();
   }
   return (
     survivors.divergence(index) ?? (await findMissing(snapshot, tree, index, filter, presentSlots))

@@ -27,24 +27,20 @@ export async function* zookeeperPreflight(
   options: SourcePreflightOptions,
 ): AsyncGenerator<Finding, SourceIdentity> {
   const { config, environment, logger, signal, isStandalone } = options;
-  const tls = await TlsSource.open(tlsFilesOf('source', config), logger);
-  try {
-    const addresses = addressesOf(config.sourceClientEndpoints, tls);
-    const access = () => ({ addresses, login: loadLogin('source', config, environment), signal });
-    // `config.ensemble` holds the quorum addresses from --source-endpoints.
-    const isObserver = config.ensemble.length > 0;
-    const findings = await collectFindings(CHECK_NAME, () =>
-      isObserver
-        ? checkQuorumPorts(addressesOf(config.ensemble, tls), signal)
-        : checkAsClient(access(), scopeOf(config)),
-    );
-    yield* findings;
-    // Skipped in `run`, which checks the prefixes against its own copy of the tree.
-    if (isStandalone && (isObserver || findings.some(({ state }) => state === 'ok'))) {
-      yield* await checkNodes(options, access);
-    }
-  } finally {
-    tls.close();
+  using tls = await TlsSource.open(tlsFilesOf('source', config), logger);
+  const addresses = addressesOf(config.sourceClientEndpoints, tls);
+  const access = () => ({ addresses, login: loadLogin('source', config, environment), signal });
+  // `config.ensemble` holds the quorum addresses from --source-endpoints.
+  const isObserver = config.ensemble.length > 0;
+  const findings = await collectFindings(CHECK_NAME, () =>
+    isObserver
+      ? checkQuorumPorts(addressesOf(config.ensemble, tls), signal)
+      : checkAsClient(access(), scopeOf(config)),
+  );
+  yield* findings;
+  // Skipped in `run`, which checks the prefixes against its own copy of the tree.
+  if (isStandalone && (isObserver || findings.some(({ state }) => state === 'ok'))) {
+    yield* await checkNodes(options, access);
   }
   return await identifyEnsemble(options);
 }
@@ -113,18 +109,14 @@ async function checkAsClient(
   const usable = found.filter(({ kind }) => kind === 'client').map(({ address }) => address);
   if (wrong.length > 0 && usable.length === 0) return wrong;
   const addresses = wrong.length > 0 ? usable : access.addresses;
-  const client = await ZooKeeperClient.open({ ...access, addresses });
-  try {
-    await client.watch(roots, () => undefined);
-    for (const root of roots) await client.read(root);
-    const limitations = 'digests and session timeouts are only available through the quorum ports';
-    return [
-      ok(CHECK_NAME, `${client.connection.name} can be watched as a client: ${limitations}`),
-      ...wrong,
-    ];
-  } finally {
-    await client.close();
-  }
+  await using client = await ZooKeeperClient.open({ ...access, addresses });
+  await client.watch(roots, () => undefined);
+  for (const root of roots) await client.read(root);
+  const limitations = 'digests and session timeouts are only available through the quorum ports';
+  return [
+    ok(CHECK_NAME, `${client.connection.name} can be watched as a client: ${limitations}`),
+    ...wrong,
+  ];
 }
 
 async function identifyPorts(

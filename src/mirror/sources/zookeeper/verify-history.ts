@@ -1,3 +1,4 @@
+import { addAbortListener } from 'node:events';
 import { errorText, SyncerError } from '../../../base/errors/errors.ts';
 import { epochOf } from '../../../base/model/position.ts';
 import { TlsSource } from '../../../base/tls/tls.ts';
@@ -22,17 +23,13 @@ export async function verifyEnsembleHistory(
   signal: AbortSignal,
 ): Promise<void> {
   const { config, logger } = context;
-  const tls = await TlsSource.open(tlsFilesOf('source', config), logger);
-  try {
-    const zxid = await (config.ensemble.length > 0
-      ? askAsObserver(addressesOf(config.ensemble, tls), index, signal)
-      : askAsClient(context, addressesOf(config.sourceClientEndpoints, tls), signal));
-    if (zxid >= index) return;
-    const text = `the ensemble is at ${hex(zxid)} and lacks the standby's transaction ${hex(index)}, so it was restored or rebuilt`;
-    throw new SyncerError('SOURCE_HISTORY_DIVERGED', text);
-  } finally {
-    tls.close();
-  }
+  using tls = await TlsSource.open(tlsFilesOf('source', config), logger);
+  const zxid = await (config.ensemble.length > 0
+    ? askAsObserver(addressesOf(config.ensemble, tls), index, signal)
+    : askAsClient(context, addressesOf(config.sourceClientEndpoints, tls), signal));
+  if (zxid >= index) return;
+  const text = `the ensemble is at ${hex(zxid)} and lacks the standby's transaction ${hex(index)}, so it was restored or rebuilt`;
+  throw new SyncerError('SOURCE_HISTORY_DIVERGED', text);
 }
 
 async function askAsClient(
@@ -41,13 +38,9 @@ async function askAsClient(
   signal: AbortSignal,
 ): Promise<number> {
   const login = loadLogin('source', config, environment);
-  const client = await ZooKeeperClient.open({ addresses, login, signal });
-  try {
-    await client.sync();
-    return client.zxid;
-  } finally {
-    await client.close();
-  }
+  await using client = await ZooKeeperClient.open({ addresses, login, signal });
+  await client.sync();
+  return client.zxid;
 }
 
 /** Only the leader listens on its quorum port, so the first answer counts. */
@@ -75,8 +68,7 @@ async function askAsObserver(
  */
 async function askLeader(address: Address, after: number, signal: AbortSignal): Promise<number> {
   const connection = await Connection.open(address, signal);
-  const close = (): void => connection.close();
-  signal.addEventListener('abort', close);
+  using _ = addAbortListener(signal, () => connection.close());
   try {
     connection.send(observerInfo(PROBE_SERVER_ID));
     const leader = await connection.read(readPacket);
@@ -87,7 +79,6 @@ async function askLeader(address: Address, after: number, signal: AbortSignal): 
     if (SYNC_PACKETS.includes(type)) return zxid;
     throw new Error(`${connection.name} sent an unexpected packet of type ${type}`);
   } finally {
-    signal.removeEventListener('abort', close);
-    close();
+    connection.close();
   }
 }
