@@ -47,8 +47,7 @@ function formerLogin(
   { user, password }: Login,
 ): (() => Login) | undefined {
   if (file === undefined || password === undefined) return undefined;
-  const first = firstPasswords.get(file) ?? password;
-  firstPasswords.set(file, first);
+  const first = firstPasswords.getOrInsert(file, password);
   return first === password ? undefined : () => ({ user, password: first });
 }
 

@@ -81,9 +81,7 @@ export class Identities {
 
   /** Every configuration that is derived from one set of options gets the same object. */
   static of({ root }: DataDir): Identities {
-    const identities = Identities.#byDataDir.get(root) ?? new Identities(root.clusterIds);
-    Identities.#byDataDir.set(root, identities);
-    return identities;
+    return Identities.#byDataDir.getOrInsertComputed(root, () => new Identities(root.clusterIds));
   }
 
   private constructor(file: AtomicFile<StoredClusterIds>) {
@@ -100,11 +98,8 @@ export class Identities {
   }
 
   at(endpoints: readonly string[]): Identity {
-    const key = endpoints.join();
-    const identity =
-      this.#byEndpoints.get(key) ?? new Identity(endpoints, storedIdOf(endpoints, this.#stored));
-    this.#byEndpoints.set(key, identity);
-    return identity;
+    const create = (): Identity => new Identity(endpoints, storedIdOf(endpoints, this.#stored));
+    return this.#byEndpoints.getOrInsertComputed(endpoints.join(), create);
   }
 
   /** Unlike an identity's ID, it does not follow a cluster that has taken every endpoint. */

@@ -45,8 +45,7 @@ export function contextOptions({ ca, cert, key }: TlsMaterial): SecureContextOpt
 
 /** The options for an outbound connection. Without a CA file, it trusts the system's CAs. */
 export function clientOptions(material: TlsMaterial = NO_FILES): TlsClientOptions {
-  const secureContext = clientContexts.get(material) ?? createClientContext(material);
-  clientContexts.set(material, secureContext);
+  const secureContext = clientContexts.getOrInsertComputed(material, createClientContext);
   return { secureContext, checkServerIdentity: material.checkServerIdentity };
 }
 

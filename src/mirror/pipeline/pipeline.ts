@@ -119,8 +119,7 @@ export class Pipeline {
    */
   #upstream: UpstreamWatch | undefined;
   readonly #abort = new AbortController();
-  readonly #stopReason: Promise<SyncerError | undefined>;
-  #requestStop: (error: SyncerError | undefined) => void = () => undefined;
+  readonly #stopReason = Promise.withResolvers<SyncerError | undefined>();
   #failure: SyncerError | undefined;
   #isDraining = false;
   #isBlocked = false;
@@ -158,9 +157,6 @@ export class Pipeline {
       options.onCaughtUp?.();
     });
     this.#stalls = new StallMonitor(() => this.#stallSample(), errors, logger);
-    this.#stopReason = new Promise(resolve => {
-      this.#requestStop = resolve;
-    });
     this.source = options.source.openStream({
       signal: this.#abort.signal,
       isPassive: () => false,
@@ -381,7 +377,7 @@ export class Pipeline {
       else await this.#holdingLeases(this.source.start(signal));
       this.#startWriting(signal);
       this.#stalls.start(this.#abort.signal);
-      const error = await this.#stopReason;
+      const error = await this.#stopReason.promise;
       if (error !== undefined) throw error;
     } finally {
       // Also needed after a partial start: the components already running would keep the process
@@ -392,7 +388,7 @@ export class Pipeline {
 
   /** Stops once the pending writes are confirmed, or after DRAIN_TIMEOUT_MS. */
   stop(): void {
-    this.#requestStop(undefined);
+    this.#stopReason.resolve(undefined);
   }
 
   /** Like `stop`, but leaves the source running for the next pipeline, if it supports that. */
@@ -674,6 +670,6 @@ export class Pipeline {
     // Queued entries may belong to the diverged history, and must not reach the destination.
     if (error.code === 'SOURCE_HISTORY_DIVERGED') this.destination.writer.stop();
     this.#failure ??= error;
-    this.#requestStop(error);
+    this.#stopReason.resolve(error);
   }
 }

@@ -191,12 +191,9 @@ export class SwitchoverSync {
   }
 
   get #others(): readonly SyncPeer[] {
-    return this.#instances.urls.map(url => {
-      const peer =
-        this.#peers.get(url) ?? new SyncPeer(this.#context, url, message => this.#admit(message));
-      this.#peers.set(url, peer);
-      return peer;
-    });
+    const connect = (url: string): SyncPeer =>
+      new SyncPeer(this.#context, url, message => this.#admit(message));
+    return this.#instances.urls.map(url => this.#peers.getOrInsertComputed(url, connect));
   }
 
   get #ownMessage(): OutgoingMessage {

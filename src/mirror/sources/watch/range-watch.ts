@@ -63,25 +63,18 @@ class Attempt {
   stage: 'creating' | 'verifying' | 'open' | 'ended' = 'creating';
   stream: WatchStream | undefined;
   readonly buffered: Uint8Array[] = [];
+  readonly #outcome = Promise.withResolvers<Gap | undefined>();
   /** Resolves with undefined if the stream is to be replaced at once. */
-  readonly ended: Promise<Gap | undefined>;
-  #resolve: (gap: Gap | undefined) => void = () => undefined;
-  #reject: (error: unknown) => void = () => undefined;
-
-  constructor() {
-    this.ended = new Promise((resolve, reject) => {
-      [this.#resolve, this.#reject] = [resolve, reject];
-    });
-  }
+  readonly ended = this.#outcome.promise;
 
   finish(gap: Gap | undefined): void {
     this.stage = 'ended';
-    this.#resolve(gap);
+    this.#outcome.resolve(gap);
   }
 
   fail(error: unknown): void {
     this.stage = 'ended';
-    this.#reject(error);
+    this.#outcome.reject(error);
   }
 }
 

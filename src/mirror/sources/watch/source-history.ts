@@ -37,8 +37,7 @@ export class SourceHistory {
    * known yet.
    */
   #destinationRevision = 0;
-  readonly #destinationRevisionKnown: Promise<void>;
-  #onDestinationKnown: () => void = () => undefined;
+  readonly #destinationRevisionKnown = Promise.withResolvers<void>();
   #previousVerify: Promise<unknown> = Promise.resolve();
   #nextVerify: Promise<boolean> | undefined;
 
@@ -46,9 +45,6 @@ export class SourceHistory {
     this.#resources = resources;
     this.#queries = queries;
     this.#consumer = consumer;
-    this.#destinationRevisionKnown = new Promise(resolve => {
-      this.#onDestinationKnown = resolve;
-    });
   }
 
   /** Adds the destination's position to the evidence. It is the only evidence when the data directory was lost. */
@@ -61,7 +57,7 @@ export class SourceHistory {
     );
     if (reason !== undefined) throw new SyncerError('SOURCE_HISTORY_DIVERGED', reason);
     this.#destinationRevision = revision;
-    this.#onDestinationKnown();
+    this.#destinationRevisionKnown.resolve();
   }
 
   /**
@@ -134,7 +130,7 @@ export class SourceHistory {
    * more to lose.
    */
   async #verifyFromDestinationIfAhead(revision: number, signal: AbortSignal): Promise<boolean> {
-    await orAborted(this.#destinationRevisionKnown, signal);
+    await orAborted(this.#destinationRevisionKnown.promise, signal);
     if (this.#destinationRevision <= revision) return false;
     if (await this.#continuesFrom(this.#destinationRevision)) return true;
     throw unverifiedGapError(this.#destinationRevision, 'copying it again could delete keys');

@@ -70,11 +70,8 @@ export class ZooKeeperSource implements SourceStream {
   readonly #queue: ZooKeeperEntryQueue;
   readonly #link: EnsembleLink;
   readonly #progress: PingProgress;
-  #resolveCheckpoint: (checkpoint: Checkpoint) => void = () => undefined;
   /** The destination's record of the last zxid written. Resolves when `verify` is called. */
-  readonly #checkpoint = new Promise<Checkpoint>(resolve => {
-    this.#resolveCheckpoint = resolve;
-  });
+  readonly #checkpoint = Promise.withResolvers<Checkpoint>();
   readonly #committedAdvanced = new Condition();
   #committed = 0;
   #following: Promise<void> = Promise.resolve();
@@ -91,7 +88,7 @@ export class ZooKeeperSource implements SourceStream {
       scope,
       snapshots,
       known: state,
-      checkpoint: () => this.#checkpoint,
+      checkpoint: () => this.#checkpoint.promise,
       findDestinationDivergence: (snapshot, tree, checkpoint) =>
         findDestinationDivergence(context, snapshot, tree, checkpoint, consumer.signal),
       signal: consumer.signal,
@@ -239,7 +236,7 @@ export class ZooKeeperSource implements SourceStream {
   }
 
   async verify(checkpoint: Checkpoint): Promise<void> {
-    this.#resolveCheckpoint(checkpoint);
+    this.#checkpoint.resolve(checkpoint);
     const willDelete = checkpoint.stage.kind === 'seeding' && ownsAllKeys(checkpoint);
     if (!(willDelete && this.#options.scope.hasChanged)) return;
     // The destination is about to be compared in full (`seeding`), but the state was read with

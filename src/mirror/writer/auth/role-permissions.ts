@@ -196,7 +196,7 @@ export function areEqual(a: readonly Permission[], b: readonly Permission[]): bo
 /** Returns true if two lists grant the same access, ignoring order and duplicates. */
 export function grantSameAccess(a: readonly Permission[], b: readonly Permission[]): boolean {
   const [left, right] = [new Set(a.map(entryId)), new Set(b.map(entryId))];
-  return left.size === right.size && [...left].every(id => right.has(id));
+  return left.size === right.size && left.isSubsetOf(right);
 }
 
 /**
@@ -223,14 +223,7 @@ export function permissionChanges(
 }
 
 function byRange(permissions: readonly Permission[]): Map<string, Permission[]> {
-  const ranges = new Map<string, Permission[]>();
-  for (const entry of permissions) {
-    const id = JSON.stringify([entry.key, entry.rangeEnd]);
-    const entries = ranges.get(id);
-    if (entries === undefined) ranges.set(id, [entry]);
-    else entries.push(entry);
-  }
-  return ranges;
+  return Map.groupBy(permissions, ({ key, rangeEnd }) => JSON.stringify([key, rangeEnd]));
 }
 
 function entryId(entry: Permission | undefined): string {

@@ -132,14 +132,8 @@ export class LogFeed {
       const text = `the active instance's log starts after entry ${log.base.index}, or has a different term at entry ${from}`;
       throw new SyncerError('PASSIVE_BEHIND', text);
     }
-    let end: () => void = () => undefined;
-    const connection: PassiveConnection = {
-      next: from + 1,
-      wake: () => undefined,
-      done: new Promise(resolve => {
-        end = resolve;
-      }),
-    };
+    const { promise: done, resolve: end } = Promise.withResolvers<void>();
+    const connection: PassiveConnection = { next: from + 1, wake: () => undefined, done };
     this.#connections.add(connection);
     logger.info(
       { index: from, address: remoteAddressOf(request.socket) },
