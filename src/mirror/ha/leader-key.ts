@@ -15,18 +15,20 @@ import { writeCreateCompare, writePutOp, writeValueCompare } from '../../etcd/wi
  * "Leader" means that instance, not a raft leader.
  */
 
-/** An instance's identity, as stored in the leader key. */
-export interface InstanceIdentity {
+export const INSTANCE = z.object({
   /**
    * ID of the instance's data directory. A different directory is a different instance, even under
    * the same name.
    */
-  readonly id: string;
+  id: z.string(),
   /** Display name. */
-  readonly name: string;
+  name: z.string(),
   /** The URL at which other instances reach its HTTP port. */
-  readonly url: string;
-}
+  url: z.string(),
+});
+
+/** An instance's identity, as stored in the leader key. */
+export type InstanceIdentity = Readonly<z.infer<typeof INSTANCE>>;
 
 /**
  * Compares the URL as well as the ID, because an instance started from a copied data directory has
@@ -141,8 +143,6 @@ export async function campaign(
 function encodeInstance({ id, name, url }: InstanceIdentity): Uint8Array {
   return Buffer.from(JSON.stringify({ id, name, url }));
 }
-
-export const INSTANCE = z.object({ id: z.string(), name: z.string(), url: z.string() });
 
 export function tryDecodeInstance(bytes: Uint8Array): InstanceIdentity | undefined {
   return decodeJson(INSTANCE, bytes);

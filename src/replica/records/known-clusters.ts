@@ -12,41 +12,32 @@ import { MEMBER } from './undo-record.ts';
 
 /* The last known members of both clusters, and how they update the configured addresses. */
 
-/** A cluster's role in the configuration file, which a switchover does not change. */
 /** The fields of `members.json` and of a switchover's plan, each of which lists one cluster's members. */
 export type ListName = 'source' | 'standby';
 export const LIST_NAMES: readonly ListName[] = ['source', 'standby'];
 
-export interface KnownCluster {
-  readonly clusterId: bigint;
-  /** Its voting etcd servers. */
-  readonly members: readonly Member[];
-  /** The configured URLs that once were a member's, and no longer are. */
-  readonly retiredUrls: readonly string[];
-  /** The peer URLs of members that are being added, and may replace all others before the next poll. */
-  readonly joiningUrls?: readonly string[] | undefined;
-  /** The --dest-endpoints through which it was found, if there is no --standby-peers. */
-  readonly foundAt?: readonly string[] | undefined;
-  /** Those of this instance's derived URLs that it last had virtual members at. */
-  readonly virtualUrls?: readonly string[] | undefined;
-}
-
-export type KnownClusters = { readonly [S in ListName]?: KnownCluster | undefined };
-
 type UrlKind = 'peerUrls' | 'clientUrls';
 
-const URLS = z.array(z.string());
-const CLUSTER = z
-  .object({
-    clusterId: HEX_ID,
-    members: z.array(MEMBER),
-    retiredUrls: URLS,
-    joiningUrls: URLS.optional(),
-    foundAt: URLS.optional(),
-    virtualUrls: URLS.optional(),
-  })
-  .optional();
-const STORED = z.object({ source: CLUSTER, standby: CLUSTER });
+const URLS = z.array(z.string()).readonly();
+const CLUSTER = z.object({
+  clusterId: HEX_ID,
+  /** Its voting etcd servers. */
+  members: z.array(MEMBER).readonly(),
+  /** The configured URLs that once were a member's, and no longer are. */
+  retiredUrls: URLS,
+  /** The peer URLs of members that are being added, and may replace all others before the next poll. */
+  joiningUrls: URLS.optional(),
+  /** The --dest-endpoints through which it was found, if there is no --standby-peers. */
+  foundAt: URLS.optional(),
+  /** Those of this instance's derived URLs that it last had virtual members at. */
+  virtualUrls: URLS.optional(),
+});
+
+export type KnownCluster = Readonly<z.infer<typeof CLUSTER>>;
+
+const STORED = z.object({ source: CLUSTER.optional(), standby: CLUSTER.optional() });
+
+export type KnownClusters = Readonly<z.infer<typeof STORED>>;
 
 export function knownClustersFile(dataDir: DataDir): AtomicFile<KnownClusters> {
   return new AtomicFile(dataDir.members, jsonFormat<KnownClusters>(1, STORED));

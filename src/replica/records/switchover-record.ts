@@ -1,73 +1,15 @@
 import * as z from 'zod';
 import { errorText } from '../../base/errors/errors.ts';
-import type { Member } from '../../base/model/changes.ts';
 import { HEX_ID, hexIds, NATURAL } from '../../base/util/stored-json.ts';
 import type { SavedData, SwitchoverCheck } from '../../status/switchover-status.ts';
 import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { initialCluster } from '../member-lists/standby-cluster.ts';
-import { FAILBACK_STEPS, type FailbackStep } from '../core/steps.ts';
+import { FAILBACK_STEPS } from '../core/steps.ts';
 import type { Cut, SwitchoverProgress } from '../core/switchover.ts';
-import { STORED_GRACE, type StoredGrace } from './promotion-facts.ts';
-import { MEMBER, SAVED_CHANGES, UNDO_RECORD, type UndoRecord } from './undo-record.ts';
-
-/**
- * Everything that a switchover needs to know, so that it can be resumed while neither cluster has a
- * leader. "Source" and "standby" are the clusters' roles before it.
- */
-export interface SwitchoverPlan {
-  readonly source: PlannedCluster;
-  readonly standby: PlannedCluster;
-  /** See `neutralResponse` in core/adoption.ts. */
-  readonly termLimit: number;
-  /**
-   * Why the source may accept credentials that the standby does not. As a standby, it then forwards
-   * no writes by default.
-   */
-  readonly extraAccess?: string | undefined;
-}
-
-export interface PlannedCluster {
-  readonly clusterId: bigint;
-  readonly real: readonly Member[];
-  /**
-   * The first one leads. The source gets them in the reverse order, and the standby already has
-   * them.
-   */
-  readonly virtual: readonly [Member, ...Member[]];
-  /** etcd-syncer's learner: the source loses it, and the standby gets it. */
-  readonly learner: Member;
-}
-
-/** The stored direction of replication, and any unfinished switchover. */
-export interface SwitchoverRecord {
-  /** The number of completed switchovers. If it is odd, the configured roles are reversed. */
-  readonly count: number;
-  /** The plan of the last completed switchover. */
-  readonly last?: SwitchoverPlan | undefined;
-  readonly pending?:
-    | { readonly plan: SwitchoverPlan; readonly progress: SwitchoverProgress }
-    | undefined;
-  /** The ID of the last switchover that was rolled back, for the other instances under --ha. */
-  readonly rolledBack?: bigint | undefined;
-  readonly failback?: PendingFailback | undefined;
-  /** Present from this direction's first rehearsal or undo. */
-  readonly undo?: UndoRecord | undefined;
-  /** The --lease-grace of the promotion before the last failback, which deletes its files. */
-  readonly grace?: StoredGrace | undefined;
-}
-
-/** An unfinished failback (../failback/steps.ts). From `seeding` on, `count` includes it. */
-export interface PendingFailback {
-  /** With the clusters in their roles before the promotion. */
-  readonly plan: SwitchoverPlan;
-  readonly commonRevision: number;
-  /** Unix time. It names the folder for the saved data. */
-  readonly startedMs: number;
-  readonly step: FailbackStep | 'rolling-back';
-  readonly saved?: SavedData | undefined;
-}
+import { STORED_GRACE } from './promotion-facts.ts';
+import { MEMBER, SAVED_CHANGES, UNDO_RECORD } from './undo-record.ts';
 
 /** Marks a plan that stands for a lost one, so that its record's count may be too low. */
 export const RECOVERED_TERM_LIMIT = 0;
@@ -77,20 +19,41 @@ export const NO_SWITCHOVER: SwitchoverRecord = { count: 0 };
 const FORMAT = 1;
 /** Used only during a rehearsal or an undo, which a reader of format 1 would take for a promotion. */
 const FORMAT_WITH_UNDO = 2;
+
 const CLUSTER = z.object({
   clusterId: HEX_ID,
-  real: z.array(MEMBER).min(1),
-  virtual: z.tuple([MEMBER], MEMBER),
+  real: z.array(MEMBER).min(1).readonly(),
+  /**
+   * The first one leads. The source gets them in the reverse order, and the standby already has
+   * them.
+   */
+  virtual: z.tuple([MEMBER], MEMBER).readonly(),
+  /** etcd-syncer's learner: the source loses it, and the standby gets it. */
   learner: MEMBER,
 });
+
+export type PlannedCluster = Readonly<z.infer<typeof CLUSTER>>;
+
 const PLAN = z.object({
   source: CLUSTER,
   standby: CLUSTER,
+  /** See `neutralResponse` in core/adoption.ts. */
   termLimit: NATURAL,
+  /**
+   * Why the source may accept credentials that the standby does not. As a standby, it then forwards
+   * no writes by default.
+   */
   extraAccess: z.string().optional(),
 });
+
+/**
+ * Everything that a switchover needs to know, so that it can be resumed while neither cluster has a
+ * leader. "Source" and "standby" are the clusters' roles before it.
+ */
+export type SwitchoverPlan = Readonly<z.infer<typeof PLAN>>;
+
 const POSITION = z.object({ index: NATURAL, term: NATURAL });
-const PROGRESS = z.union([
+const PROGRESS: z.ZodType<SwitchoverProgress> = z.union([
   z.object({
     step: z.enum(['adopting', 'fencing', 'rolling-back']),
     voidsClaim: z.literal(true).optional(),
@@ -101,7 +64,7 @@ const PROGRESS = z.union([
     epoch: NATURAL.optional(),
   }),
 ]);
-const SAVED = SAVED_CHANGES.extend({
+const SAVED: z.ZodType<SavedData> = SAVED_CHANGES.extend({
   leases: NATURAL,
   users: NATURAL,
   roles: NATURAL,
@@ -114,22 +77,37 @@ const SAVED = SAVED_CHANGES.extend({
     })
     .optional(),
 });
+
 const FAILBACK = z.object({
+  /** With the clusters in their roles before the promotion. */
   plan: PLAN,
   commonRevision: NATURAL,
+  /** Unix time. It names the folder for the saved data. */
   startedMs: NATURAL,
   step: z.enum([...FAILBACK_STEPS, 'rolling-back']),
   saved: SAVED.optional(),
 });
+
+/** An unfinished failback (../failback/steps.ts). From `seeding` on, `count` includes it. */
+export type PendingFailback = Readonly<z.infer<typeof FAILBACK>>;
+
 const RECORD = z.object({
+  /** The number of completed switchovers. If it is odd, the configured roles are reversed. */
   count: NATURAL,
+  /** The plan of the last completed switchover. */
   last: PLAN.optional(),
   pending: z.object({ plan: PLAN, progress: PROGRESS }).optional(),
+  /** The ID of the last switchover that was rolled back, for the other instances under --ha. */
   rolledBack: HEX_ID.optional(),
   failback: FAILBACK.optional(),
+  /** Present from this direction's first rehearsal or undo. */
   undo: UNDO_RECORD.optional(),
+  /** The --lease-grace of the promotion before the last failback, which deletes its files. */
   grace: STORED_GRACE.optional(),
 });
+
+/** The stored direction of replication, and any unfinished switchover. */
+export type SwitchoverRecord = Readonly<z.infer<typeof RECORD>>;
 
 /** Parses the contents of the file, which instances also send to each other. */
 export const RECORD_TEXT = z.string().transform((text, context) => {
