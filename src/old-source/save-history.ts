@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { fromByteString } from '../base/model/bytes.ts';
 import { requireFreeSpace } from '../base/util/files.ts';
 import { inParallel } from '../base/util/in-parallel.ts';
-import { isEtcdError } from '../etcd/client/grpc-errors.ts';
+import { unlessEtcdError } from '../etcd/client/grpc-errors.ts';
 import { toBigInt, toId } from '../etcd/client/int64.ts';
 import { leaseIds } from '../etcd/client/leases.ts';
 import { writeSummary } from '../storage/saves/summary.ts';
@@ -42,12 +42,8 @@ export async function saveHistory(options: Options): Promise<SavedChanges | unde
   };
   // For a test that deletes every key, the previous values would be the whole database in one message.
   const range = { after: commonRevision, upTo: revision, withPrevious: false, signal };
-  try {
-    if (!(await readHistory(client, range, append))) return undefined;
-  } catch (error) {
-    if (isEtcdError(error, 'required revision has been compacted')) return undefined;
-    throw error;
-  }
+  const reading = readHistory(client, range, append);
+  if (!(await unlessEtcdError('required revision has been compacted', reading))) return undefined;
   await file.sync();
   const { header } = await client.status();
   const origin = { ...options.origin, cluster_id: toId(header?.cluster_id).toString(16) };

@@ -24,7 +24,7 @@ import {
   type StreamListener,
 } from './connection.ts';
 import { MAX_RECEIVE_BYTES } from './endpoints.ts';
-import { isDeadlineExceeded, isEtcdError } from './grpc-errors.ts';
+import { failsWith, isDeadlineExceeded, unlessEtcdError } from './grpc-errors.ts';
 import type { GrpcCall } from './http2-connection.ts';
 import { toId, toLong, toNumber } from './int64.ts';
 import { type OwnLease, requireOwnKeys, writesIn } from './own-writes.ts';
@@ -212,13 +212,8 @@ export class EtcdClient extends EtcdConnection {
    * 3.7 on. etcd checks the permission before it refuses a future revision.
    */
   async mayCompact(): Promise<boolean> {
-    try {
-      await ignoreEtcdError('is a future revision', this.#own.compact(UNREACHABLE_REVISION));
-      return true;
-    } catch (error) {
-      if (isEtcdError(error, 'permission denied')) return false;
-      throw error;
-    }
+    const trial = unlessEtcdError('is a future revision', this.#own.compact(UNREACHABLE_REVISION));
+    return !(await failsWith('permission denied', trial));
   }
 
   /**
@@ -299,7 +294,7 @@ export class EtcdClient extends EtcdConnection {
 
   /** Does nothing if the lease no longer exists. */
   async revokeOwnLease(id: OwnLease): Promise<void> {
-    await ignoreEtcdError('requested lease not found', this.#own.leaseRevoke(id));
+    await unlessEtcdError('requested lease not found', this.#own.leaseRevoke(id));
   }
 
   leaseTimeToLive(id: bigint, keys: boolean): Promise<pb.LeaseTimeToLiveResponse> {
@@ -397,7 +392,7 @@ export class EtcdClient extends EtcdConnection {
    */
   async requireRoot(): Promise<void> {
     const request = new Writer().uintField(1, UNREACHABLE_REVISION).finish();
-    await ignoreEtcdError(
+    await unlessEtcdError(
       'future revision',
       this.call('Maintenance/HashKV', request, AS_BYTES, READ_ONLY),
     );
@@ -480,7 +475,7 @@ export class EtcdClient extends EtcdConnection {
   /** Returns the names of a user's roles, or undefined if the user does not exist. */
   userRoles(user: ByteString): Promise<readonly ByteString[] | undefined> {
     const request = encode(pb.AuthUserGetRequest, { name: fromByteString(user) });
-    return ignoreEtcdError('user name not found', this.#listNames('Auth/UserGet', request));
+    return unlessEtcdError('user name not found', this.#listNames('Auth/UserGet', request));
   }
 
   /**
@@ -528,7 +523,7 @@ export class EtcdClient extends EtcdConnection {
   ): Promise<readonly pb.Permission.$Properties[] | undefined> {
     const request = encode(pb.AuthRoleGetRequest, { role: fromByteString(name) });
     const response = this.call('Auth/RoleGet', request, pb.AuthRoleGetResponse);
-    const role = await ignoreEtcdError('role name not found', response);
+    const role = await unlessEtcdError('role name not found', response);
     return role && (role.perm ?? []);
   }
 
@@ -568,14 +563,4 @@ function decodeAlarm(reader: Reader): Alarm {
 
 function createWatch({ start_revision = 0, ...fields }: WatchRange): pb.WatchRequest.$Properties {
   return { create_request: { ...fields, start_revision: toLong(start_revision) } };
-}
-
-/** Returns undefined if the call fails with this etcd error text. */
-async function ignoreEtcdError<T>(etcdText: string, call: Promise<T>): Promise<T | undefined> {
-  try {
-    return await call;
-  } catch (error) {
-    if (isEtcdError(error, etcdText)) return undefined;
-    throw error;
-  }
 }

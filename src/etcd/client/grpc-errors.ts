@@ -89,6 +89,22 @@ export function isEtcdError(error: unknown, text: string): boolean {
   return error instanceof SyncerError && String(error.details.etcd ?? '').includes(text);
 }
 
+/** Returns undefined if the call fails with this etcd error text. */
+export async function unlessEtcdError<T>(text: string, call: Promise<T>): Promise<T | undefined> {
+  try {
+    return await call;
+  } catch (error) {
+    if (isEtcdError(error, text)) return undefined;
+    throw error;
+  }
+}
+
+/** Returns true if the call fails with this etcd error text, and false if it succeeds. */
+export async function failsWith(text: string, call: Promise<unknown>): Promise<boolean> {
+  const succeeded = call.then(() => true);
+  return (await unlessEtcdError(text, succeeded)) === undefined;
+}
+
 export function isDeadlineExceeded(error: unknown): boolean {
   return error instanceof SyncerError && error.details.status === status.DEADLINE_EXCEEDED;
 }

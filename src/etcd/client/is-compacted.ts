@@ -1,6 +1,6 @@
 import type { ClusterWriter } from './cluster-writer.ts';
 import type { EtcdClient } from './etcd-client.ts';
-import { isEtcdError } from './grpc-errors.ts';
+import { failsWith, isEtcdError } from './grpc-errors.ts';
 
 /**
  * Returns true if a watch from this revision would be cancelled.
@@ -25,11 +25,5 @@ export async function isCompacted(
 
 /** Returns false if another client has already compacted at least this far. */
 export async function compactAt(writer: ClusterWriter, revision: number): Promise<boolean> {
-  try {
-    await writer.compact(revision);
-    return true;
-  } catch (error) {
-    if (isEtcdError(error, 'has been compacted')) return false;
-    throw error;
-  }
+  return !(await failsWith('has been compacted', writer.compact(revision)));
 }

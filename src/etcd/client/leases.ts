@@ -2,7 +2,7 @@ import { type ByteString, toByteString } from '../../base/model/bytes.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import type { ClusterWriter } from './cluster-writer.ts';
 import type { EtcdClient } from './etcd-client.ts';
-import { isEtcdError } from './grpc-errors.ts';
+import { failsWith, isEtcdError } from './grpc-errors.ts';
 import { toBigInt, toNumber } from './int64.ts';
 
 /** grpc-js's text for a response that exceeds the client's size limit. */
@@ -90,11 +90,5 @@ export async function leaseKeys(
 
 /** Revokes a lease, which deletes its keys. Returns false if the lease no longer existed. */
 export async function revokeLease(writer: ClusterWriter, id: bigint): Promise<boolean> {
-  try {
-    await writer.leaseRevoke(id);
-    return true;
-  } catch (error) {
-    if (isEtcdError(error, 'requested lease not found')) return false;
-    throw error;
-  }
+  return !(await failsWith('requested lease not found', writer.leaseRevoke(id)));
 }

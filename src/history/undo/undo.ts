@@ -12,6 +12,7 @@ import {
   isEtcdError,
   isRequestTooLarge,
   isResponseTooLarge,
+  unlessEtcdError,
 } from '../../etcd/client/grpc-errors.ts';
 import { toBigInt, toId, toNumber } from '../../etcd/client/int64.ts';
 import { leaseTimes } from '../../etcd/client/leases.ts';
@@ -225,9 +226,8 @@ export class Undo {
     const leases = batch.map(leaseOf).filter(lease => this.endedLeases.delete(lease));
     await inParallel(leases, LEASES_IN_FLIGHT, async lease => {
       const ttl = choice === 'regrant' ? (plan.leaseTtls.get(lease) ?? 0) : choice;
-      await this.#retry(() => writer.leaseGrant(lease, ttl)).catch((error: unknown) => {
-        if (!isEtcdError(error, 'lease already exists')) throw error;
-      });
+      const granting = this.#retry(() => writer.leaseGrant(lease, ttl));
+      await unlessEtcdError('lease already exists', granting);
     });
   }
 

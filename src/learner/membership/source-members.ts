@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
+import { failsWith, isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { toMember } from '../../etcd/client/listed-member.ts';
 import type { ClusterView } from '../../transport/discovery.ts';
@@ -107,14 +107,8 @@ export async function slotTaken(source: EtcdClient, cause: SyncerError): Promise
 
 /** Removes a member. Returns false if it was already gone, for example after an earlier attempt. */
 export async function removeMember(source: EtcdClient, id: bigint): Promise<boolean> {
-  try {
-    await source.memberRemove(id);
-    return true;
-  } catch (error) {
-    // etcd also returns this error for a member that was already removed.
-    if (isEtcdError(error, 'member not found')) return false;
-    throw error;
-  }
+  // etcd also returns this error for a member that was already removed.
+  return !(await failsWith('member not found', source.memberRemove(id)));
 }
 
 /**

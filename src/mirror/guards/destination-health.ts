@@ -1,7 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { alarmsIn } from '../../etcd/alarms.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
+import { unlessEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 
@@ -28,12 +28,7 @@ export async function requireWritable(
 export async function statusIfAllowed(
   client: Pick<EtcdClient, 'status'>,
 ): Promise<pb.StatusResponse | undefined> {
-  try {
-    return await client.status();
-  } catch (error) {
-    if (isEtcdError(error, 'permission denied')) return undefined;
-    throw error;
-  }
+  return await unlessEtcdError('permission denied', client.status());
 }
 
 /** Returns the reason, if any, why a destination with this status rejects writes. */

@@ -3,7 +3,7 @@ import { KeyFilter } from '../../base/model/key-filter.ts';
 import { tryDecodeCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { promotionRecordOf } from '../../checkpoint/stage.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
+import { unlessEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { leaseTimes } from '../../etcd/client/leases.ts';
 import { keysUnder } from '../../etcd/client/prefix.ts';
 
@@ -85,11 +85,7 @@ export class PromotedPairs {
 }
 
 async function listKeys(client: Client, prefix: ByteString): Promise<readonly Uint8Array[]> {
-  try {
-    const { kvs } = await client.range({ ...keysUnder(prefix), keys_only: true, limit: MAX_KEYS });
-    return (kvs ?? []).map(({ key }) => key ?? EMPTY_BYTES);
-  } catch (error) {
-    if (isEtcdError(error, 'permission denied')) return [];
-    throw error;
-  }
+  const listing = client.range({ ...keysUnder(prefix), keys_only: true, limit: MAX_KEYS });
+  const { kvs } = (await unlessEtcdError('permission denied', listing)) ?? {};
+  return (kvs ?? []).map(({ key }) => key ?? EMPTY_BYTES);
 }

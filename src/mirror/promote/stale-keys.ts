@@ -3,7 +3,7 @@ import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import type { ClusterWriter } from '../../etcd/client/cluster-writer.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
+import { failsWith } from '../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import { keyPages } from '../../etcd/paging/key-pages.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
@@ -124,16 +124,10 @@ async function rewrite(
   const txn = new Writer(16 * 1_024);
   for (const key of keys) writeTouchOp(txn, key);
   const request = txn.finish();
-  const isDone = await retry('rewrite keys', async () => {
-    try {
-      await writer.txn(request);
-      return true;
-    } catch (error) {
-      if (isEtcdError(error, 'key not found')) return false;
-      throw error;
-    }
-  });
-  if (isDone || keys.length === 1) return;
+  const lacksKey = await retry('rewrite keys', () =>
+    failsWith('key not found', writer.txn(request)),
+  );
+  if (!lacksKey || keys.length === 1) return;
   const half = Math.ceil(keys.length / 2);
   await rewrite(keys.slice(0, half), writer, retry);
   await rewrite(keys.slice(half), writer, retry);

@@ -4,7 +4,7 @@ import { orAborted } from '../../../base/util/or-aborted.ts';
 import { retry } from '../../../base/util/retry.ts';
 import { whileAdvancing } from '../../../base/util/while-advancing.ts';
 import type { Context, RunContext } from '../../../config/context.ts';
-import { isEtcdError } from '../../../etcd/client/grpc-errors.ts';
+import { failsWith } from '../../../etcd/client/grpc-errors.ts';
 import { isGrpcProxy } from '../../../etcd/client/grpc-proxy.ts';
 import { readHeader } from '../../../etcd/client/header.ts';
 import { toId, toNumber } from '../../../etcd/client/int64.ts';
@@ -107,13 +107,7 @@ export class SourceQueries {
   async isCompacted(revision: number): Promise<boolean> {
     const { client, readableKey } = this.#resources;
     const key = fromByteString(readableKey);
-    try {
-      await client.range({ key, revision, count_only: true });
-      return false;
-    } catch (error) {
-      if (isEtcdError(error, 'has been compacted')) return true;
-      throw error;
-    }
+    return await failsWith('has been compacted', client.range({ key, revision, count_only: true }));
   }
 
   /** Records that a long read has advanced, for which `revisionWithin` may be waiting. */

@@ -5,7 +5,7 @@ import { checkpointKey, tryDecodeCheckpoint } from '../../../checkpoint/checkpoi
 import { FAILBACK_WRITER } from '../../../checkpoint/stage.ts';
 
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
-import { isEtcdError } from '../../../etcd/client/grpc-errors.ts';
+import { unlessEtcdError } from '../../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../../etcd/client/int64.ts';
 import { targetPages } from '../../../etcd/paging/key-pages.ts';
 import type { KeyPage } from '../../../etcd/paging/page-cursor.ts';
@@ -90,13 +90,9 @@ export class UnsavedWrites {
   /** Recognizes the writes of an interrupted seeding, whose transactions also put the checkpoint. */
   async #isReplicated(revision: number): Promise<boolean> {
     if (this.#replicatedRevisions.has(revision)) return true;
-    try {
-      const { kvs } = await this.#client.range({ key: this.#checkpointKey, revision });
-      if (toNumber(kvs?.[0]?.mod_revision) !== revision) return false;
-    } catch (error) {
-      if (isEtcdError(error, 'required revision has been compacted')) return false;
-      throw error;
-    }
+    const reading = this.#client.range({ key: this.#checkpointKey, revision });
+    const found = await unlessEtcdError('required revision has been compacted', reading);
+    if (toNumber(found?.kvs?.[0]?.mod_revision) !== revision) return false;
     this.#replicatedRevisions.add(revision);
     return true;
   }
