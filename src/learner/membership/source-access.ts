@@ -33,33 +33,21 @@ export async function openSource(
 ): Promise<SourceAccess> {
   const { config, logger } = context;
   const { sourceEndpoints, referenceMember } = config;
-  const opened: { close(): void }[] = [];
-  const close = (): void => {
-    for (const part of opened) part.close();
-  };
-  const openClient = async (endpoints?: readonly string[]): Promise<EtcdClient> => {
-    const client = await sourceCluster(context).connect({
-      ...(endpoints && { endpoints }),
-      onTlsError,
-    });
-    opened.push(client);
-    return client;
-  };
-  try {
-    const peerTls = await TlsSource.open(peerFilesOf(config), logger, onTlsError);
-    const http = new PeerHttp(peerTls, () => config.sourcePeers);
-    opened.push(peerTls, http);
-    if (onTlsError !== undefined) watchPeerCertificate(config, peerTls, logger, onTlsError);
-    const client = sourceEndpoints.length === 0 ? undefined : await openClient();
-    const reference =
-      referenceMember === undefined ? undefined : await openClient([referenceMember]);
-    const sizes = await DatabaseSizes.open(context);
-    opened.push(sizes);
-    return { http, peerTls, client, reference, sizes, close, [Symbol.dispose]: close };
-  } catch (error) {
-    close();
-    throw error;
-  }
+  using opened = new DisposableStack();
+  const openClient = async (endpoints?: readonly string[]): Promise<EtcdClient> =>
+    opened.use(
+      await sourceCluster(context).connect({ ...(endpoints && { endpoints }), onTlsError }),
+    );
+  const peerTls = opened.use(await TlsSource.open(peerFilesOf(config), logger, onTlsError));
+  const http = new PeerHttp(peerTls, () => config.sourcePeers);
+  opened.defer(() => http.close());
+  if (onTlsError !== undefined) watchPeerCertificate(config, peerTls, logger, onTlsError);
+  const client = sourceEndpoints.length === 0 ? undefined : await openClient();
+  const reference = referenceMember === undefined ? undefined : await openClient([referenceMember]);
+  const sizes = opened.use(await DatabaseSizes.open(context));
+  const kept = opened.move();
+  const close = (): void => kept.dispose();
+  return { http, peerTls, client, reference, sizes, close, [Symbol.dispose]: close };
 }
 
 /** Returns the source's cluster ID and member IDs, using its client API and peer ports. */

@@ -11,15 +11,12 @@ export async function checkEndpoints(
   destination: EtcdClient,
   signal: AbortSignal,
 ): Promise<readonly NotServing[]> {
+  using opened = new DisposableStack();
   const clients = config.destEndpoints
     .filter(endpoint => endpoint !== destination.endpoint)
-    .map(endpoint => destination.onNewConnection(endpoint));
-  try {
-    const probes = clients.map(client => probeOf(client, config.checkpointPrefix));
-    return await findNotServing(probes, { logger, signal });
-  } finally {
-    for (const client of clients) client.close();
-  }
+    .map(endpoint => opened.use(destination.onNewConnection(endpoint)));
+  const probes = clients.map(client => probeOf(client, config.checkpointPrefix));
+  return await findNotServing(probes, { logger, signal });
 }
 
 function probeOf(client: EtcdClient, checkpointPrefix: string): MemberProbe {

@@ -1,18 +1,18 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
-import { TlsSource } from '../../base/tls/tls.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
-import { loadLogin, type OptionPrefix, standbyFilesOf } from '../../config/load.ts';
+import { loadLogin, type OptionPrefix } from '../../config/load.ts';
 import { maySendSourceLogin } from '../../config/schemes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { discover, STRAGGLER_MS } from '../../transport/discovery.ts';
-import { formatId, PeerHttp } from '../../transport/peer-http.ts';
+import { formatId } from '../../transport/peer-http.ts';
 import { discoverStandby } from '../member-lists/standby-cluster.ts';
 import { ClientPorts, tryEachPort, urlsLike } from '../peer/client-ports.ts';
+import { openPeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
 import { withStandbyPeers } from './locate-standby.ts';
 
 export interface DestinationAccess extends Disposable {
@@ -25,36 +25,27 @@ export interface DestinationAccess extends Disposable {
  */
 export async function openStandbyClient(context: Context): Promise<DestinationAccess> {
   const { config, logger } = await withStandbyPeers(context);
-  const peerTls = await TlsSource.open(standbyFilesOf(config), logger);
-  const http = new PeerHttp(peerTls, () => config.standbyPeers);
-  const opened: Disposable[] = [];
-  const close = (): void => {
-    for (const part of opened) part[Symbol.dispose]();
-    http.close();
-    peerTls.close();
-  };
-  try {
-    const members = await discoverStandby(http, config.standbyPeers, undefined, true).then(
-      ({ real }) => real,
-      async (error: unknown) => {
-        if (toSyncerError(error).code !== 'STANDBY_REMOVED') throw error;
-        return (await discover(http, config.standbyPeers, STRAGGLER_MS))[0]?.members ?? [];
-      },
-    );
-    const ports = new ClientPorts(context, { members, http, peerTls });
-    opened.push(ports);
-    const readable = utf8ToByteString(config.checkpointPrefix);
-    const found = await ports.findResponding();
-    const client = await tryEachPort(found, async (trial, port) => {
-      await readHeader(trial, readable);
-      return trial.withEndpoints(urlsLike(port, found));
-    });
-    opened.unshift(client);
-    return { client, [Symbol.dispose]: close };
-  } catch (error) {
-    close();
-    throw error;
-  }
+  using opened = new DisposableStack();
+  const { http, tls: peerTls } = opened.use(
+    await openPeerClient(standbyPeerSettings(config), logger),
+  );
+  const members = await discoverStandby(http, config.standbyPeers, undefined, true).then(
+    ({ real }) => real,
+    async (error: unknown) => {
+      if (toSyncerError(error).code !== 'STANDBY_REMOVED') throw error;
+      return (await discover(http, config.standbyPeers, STRAGGLER_MS))[0]?.members ?? [];
+    },
+  );
+  const ports = opened.use(new ClientPorts(context, { members, http, peerTls }));
+  const readable = utf8ToByteString(config.checkpointPrefix);
+  const found = await ports.findResponding();
+  const client = await tryEachPort(found, async (trial, port) => {
+    await readHeader(trial, readable);
+    return trial.withEndpoints(urlsLike(port, found));
+  });
+  opened.use(client);
+  const kept = opened.move();
+  return { client, [Symbol.dispose]: () => kept.dispose() };
 }
 
 /** The standby's addresses may have come to lead to the source, which has the same leases. */

@@ -1,14 +1,12 @@
 import { errorText } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
-import { TlsSource } from '../../base/tls/tls.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
-import { standbyFilesOf } from '../../config/load.ts';
 import { encodeAddition } from '../../etcd/wire/conf-change.ts';
 import { EntryType } from '../../etcd/wire/types.ts';
 import { knowsMember } from '../../learner/membership/former-learner.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
-import { PeerHttp } from '../../transport/peer-http.ts';
+import { openPeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
 import type { PlannedCluster } from '../records/switchover-record.ts';
 
@@ -26,8 +24,8 @@ export async function ensurePlannedLearner(
   { clusterId, real, learner }: PlannedCluster,
   signal: AbortSignal,
 ): Promise<void> {
-  const tls = await TlsSource.open(standbyFilesOf(config), logger);
-  const http = new PeerHttp(tls, () => config.standbyPeers);
+  using peers = await openPeerClient(standbyPeerSettings(config), logger);
+  const { http } = peers;
   const ports = new PeerPorts(http, clusterId, logger);
   const knowsLearner = async (member: Member): Promise<void> => {
     const url = await http.urlOf(member);
@@ -35,21 +33,16 @@ export async function ensurePlannedLearner(
     if (!(await knowsMember(http, url, query))) throw new Error(`${url} does not know the learner`);
   };
   const deadlineMs = performance.now() + TIMEOUT_MS;
-  try {
-    for (;;) {
-      const failure = await Promise.any(real.map(knowsLearner)).then(() => undefined, errorText);
-      if (failure === undefined) return;
-      if (performance.now() >= deadlineMs) {
-        logger.warn({ reason: failure }, 'could not add the learner to the new primary');
-        return;
-      }
-      const data = encodeAddition(learner, requestId(learner.id));
-      const entries = [{ type: EntryType.ConfChange, term: 0, index: 0, data }];
-      for (const member of real) void ports.tryPropose(member, entries);
-      await pause(RETRY_MS, signal);
+  for (;;) {
+    const failure = await Promise.any(real.map(knowsLearner)).then(() => undefined, errorText);
+    if (failure === undefined) return;
+    if (performance.now() >= deadlineMs) {
+      logger.warn({ reason: failure }, 'could not add the learner to the new primary');
+      return;
     }
-  } finally {
-    http.close();
-    tls.close();
+    const data = encodeAddition(learner, requestId(learner.id));
+    const entries = [{ type: EntryType.ConfChange, term: 0, index: 0, data }];
+    for (const member of real) void ports.tryPropose(member, entries);
+    await pause(RETRY_MS, signal);
   }
 }
