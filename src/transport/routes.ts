@@ -242,6 +242,6 @@ export class Routes {
   }
 }
 
-function sendJson(response: ServerResponse, body: string): void {
+export function sendJson(response: ServerResponse, body: string): void {
   response.writeHead(200, { 'Content-Type': 'application/json' }).end(body);
 }

@@ -8,6 +8,7 @@ import type { ValueFile } from '../history/undo/value-file.ts';
 import { SNAPSHOT_FILE } from '../storage/saves/summary.ts';
 import { SnapshotFile } from '../storage/snapshot/snapshot-file.ts';
 import type { Change } from '../old-source/change.ts';
+import { leaseTtlsIn } from '../storage/snapshot/snapshot-leases.ts';
 import { type Inputs, readPrimaryEvidence, readSavedKeys } from './evidence.ts';
 import {
   findSnapshot,
@@ -118,12 +119,10 @@ export function objectionTo(
 }
 
 async function readLeaseTtls(save: Save): Promise<Map<bigint, number>> {
-  const ttls = new Map<bigint, number>();
   const path = findSnapshot(save);
-  if (path === undefined) return ttls;
+  if (path === undefined) return new Map();
   await using snapshot = await SnapshotFile.open(path, 'known');
-  for await (const batch of snapshot.leases()) for (const [id, { ttl }] of batch) ttls.set(id, ttl);
-  return ttls;
+  return await leaseTtlsIn(snapshot);
 }
 
 type Put = Pick<PlannedKey, 'before' | 'isKubernetes'>;

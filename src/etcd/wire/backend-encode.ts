@@ -1,5 +1,5 @@
 import type { ByteString } from '../../base/model/bytes.ts';
-import type { KeyRecord, Permission } from '../../base/model/changes.ts';
+import type { KeyRecord, Role, User } from '../../base/model/changes.ts';
 import { Writer } from './cursor.ts';
 
 /*
@@ -36,13 +36,7 @@ export function encodeLease(id: bigint, ttl: number): Uint8Array {
   return new Writer(32).int64Field(1, id).uintField(2, ttl).take();
 }
 
-export function encodeUser(user: {
-  readonly name: ByteString;
-  /** The bcrypt hash. */
-  readonly password: Uint8Array | 'unknown';
-  readonly roles: readonly ByteString[];
-  readonly noPassword: boolean | undefined;
-}): Uint8Array {
+export function encodeUser(user: User): Uint8Array {
   const writer = new Writer().byteStringField(1, user.name);
   // A user whose password is unknown is stored without one, and cannot log in.
   if (user.password !== 'unknown') writer.bytesField(2, user.password);
@@ -53,10 +47,7 @@ export function encodeUser(user: {
   return writer.take();
 }
 
-export function encodeRole(role: {
-  readonly name: ByteString;
-  readonly permissions: readonly Permission[];
-}): Uint8Array {
+export function encodeRole(role: Role): Uint8Array {
   const writer = new Writer().byteStringField(1, role.name);
   for (const { permType, key, rangeEnd } of role.permissions) {
     const permission = new Writer(key.length + rangeEnd.length + FIELDS_BYTES);

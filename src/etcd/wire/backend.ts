@@ -1,5 +1,5 @@
 import { type ByteString, EMPTY_BYTES } from '../../base/model/bytes.ts';
-import type { Permission } from '../../base/model/changes.ts';
+import type { Alarm, Permission, Role } from '../../base/model/changes.ts';
 import { type Reader, WireError } from './cursor.ts';
 import { decodePermission, decodeUserOptions } from './requests/auth.ts';
 
@@ -117,12 +117,7 @@ export function decodeUser(reader: Reader): StoredUser {
   return { name, password, roles, noPassword };
 }
 
-interface StoredRole {
-  readonly name: ByteString;
-  readonly permissions: readonly Permission[];
-}
-
-export function decodeRole(reader: Reader): StoredRole {
+export function decodeRole(reader: Reader): Role {
   let name = NONE;
   const permissions: Permission[] = [];
   while (!reader.done) {
@@ -134,12 +129,7 @@ export function decodeRole(reader: Reader): StoredRole {
   return { name, permissions };
 }
 
-interface StoredAlarm {
-  readonly memberId: bigint;
-  readonly type: number;
-}
-
-export function decodeAlarm(reader: Reader): StoredAlarm {
+export function decodeAlarm(reader: Reader): Alarm {
   let memberId = 0n;
   let type = 0;
   while (!reader.done) {

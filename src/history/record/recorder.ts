@@ -4,7 +4,7 @@ import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.
 import type { Logger } from '../../base/logger.ts';
 import { backoffMs } from '../../base/util/backoff.ts';
 import { freeBytes, makeDirectory, removeFile, syncDirectory } from '../../base/util/files.ts';
-import { repeat } from '../../base/util/pause.ts';
+import { startRepeating } from '../../base/util/pause.ts';
 import { formatBytes, formatSeconds } from '../../base/util/units.ts';
 import type { Expiry } from '../../storage/data-dir/running-time.ts';
 import { describeDamage } from '../replay/verify.ts';
@@ -110,18 +110,16 @@ export class HistoryRecorder {
 
   /** Maintains the history until the result is disposed of. The data directory must be locked. */
   start(): AsyncDisposable {
-    const stop = new AbortController();
     const maintain = (): Promise<void> =>
       this.#maintain().catch((error: unknown) => {
         // Without maintenance, the links would fill the disk.
         for (const tap of this.#taps) tap.stop();
         if (this.#mayRetry) this.#fail(error);
       });
-    const running = repeat(maintain, MAINTENANCE_MS, stop.signal);
+    const running = startRepeating(maintain, MAINTENANCE_MS);
     return {
       [Symbol.asyncDispose]: async () => {
-        stop.abort();
-        await running;
+        await running[Symbol.asyncDispose]();
         await Promise.all([this.#bases.cancel(), this.#verifier.cancel()]);
       },
     };

@@ -1,4 +1,5 @@
 import { required } from '../../base/util/required.ts';
+import { leaseTtlsIn } from '../../storage/snapshot/snapshot-leases.ts';
 import type { Timeline } from '../replay/timeline.ts';
 import { keysAt } from './compacted-writes.ts';
 import { type KnownWrite, type PlanOptions, RevertPlan } from './plan.ts';
@@ -38,8 +39,5 @@ export async function planFromBackup(
 
 async function leaseTtlsOf(backup: Timeline): Promise<Map<bigint, number>> {
   await using input = await backup.open(backup.start);
-  const ttls = new Map<bigint, number>();
-  for await (const leases of required(input.snapshot, 'a snapshot').leases())
-    for (const [id, { ttl }] of leases) ttls.set(id, ttl);
-  return ttls;
+  return await leaseTtlsIn(required(input.snapshot, 'a snapshot'));
 }

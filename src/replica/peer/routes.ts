@@ -9,6 +9,7 @@ import { encodeMemberJson } from '../../etcd/wire/conf-change.ts';
 import type { Message } from '../../etcd/wire/types.ts';
 import { MessageReceiver } from '../../transport/message-receiver.ts';
 import { formatId } from '../../transport/peer-http.ts';
+import { sendJson } from '../../transport/routes.ts';
 import type { StreamKind } from '../../transport/types.ts';
 import { INSTANCE_PATH, type InstanceInfo } from '../member-lists/instance-info.ts';
 
@@ -104,7 +105,7 @@ export class VirtualMemberRoutes {
   /** The member that forwards this request has checked its client's permission. */
   async #promote(id: bigint, response: ServerResponse): Promise<void> {
     const result = await this.#options.promoteLearner(id);
-    if (typeof result !== 'string') return replyJson(response, `[${result.map(encodeMemberJson)}]`);
+    if (typeof result !== 'string') return sendJson(response, `[${result.map(encodeMemberJson)}]`);
     const [status, reason] = PROMOTE_ERRORS[result];
     replyError(response, status, reason);
   }
@@ -113,14 +114,14 @@ export class VirtualMemberRoutes {
     const info = this.#options.describeInstance?.();
     if (info === undefined) replyError(response, 404, '404 page not found');
     else if (!this.#isSameCluster(request)) replyError(response, 412, 'cluster ID mismatch');
-    else replyJson(response, JSON.stringify(info));
+    else sendJson(response, JSON.stringify(info));
   }
 
   #get(path: string, response: ServerResponse): void {
     const version = this.#options.version();
     if (path === '/raft/probing') {
-      replyJson(response, JSON.stringify({ OK: true, Now: new Date().toISOString() }));
-    } else if (path === '/version' && version !== undefined) replyJson(response, version.body);
+      sendJson(response, JSON.stringify({ OK: true, Now: new Date().toISOString() }));
+    } else if (path === '/version' && version !== undefined) sendJson(response, version.body);
     else if (['/version', '/members', '/downgrade/enabled'].includes(path)) {
       replyError(response, 503, 'not known here, ask another member');
     } else replyError(response, 404, '404 page not found');
@@ -224,8 +225,4 @@ function replyError(response: ServerResponse, status: number, reason: string): v
     ...(!response.req.readableEnded && { Connection: 'close' }),
   });
   response.end(`${reason}\n`);
-}
-
-function replyJson(response: ServerResponse, body: string): void {
-  response.writeHead(200, { 'Content-Type': 'application/json' }).end(body);
 }

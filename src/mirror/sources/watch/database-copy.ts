@@ -5,6 +5,7 @@ import type { KeyRange } from '../../../base/model/ranges.ts';
 import { TransferProgress } from '../../../download/transfer-progress.ts';
 import { encodeKeyValue } from '../../../etcd/wire/backend-encode.ts';
 import { SnapshotFile } from '../../../storage/snapshot/snapshot-file.ts';
+import { leaseTtlsIn } from '../../../storage/snapshot/snapshot-leases.ts';
 import type { SnapshotReadProgress } from '../../source-api/stream.ts';
 import type { SnapshotSummary } from './build-snapshot.ts';
 import type { LeaseTtl } from './entry-codec.ts';
@@ -110,10 +111,7 @@ async function inspectDatabase(file: string, rows: number): Promise<DownloadedDa
   await using snapshot = await SnapshotFile.open(file, 'known');
   if (!snapshot.meta.hasHash)
     throw new Error('the database has no trailing hash, so it may be truncated');
-  const leases: LeaseTtl[] = [];
-  for await (const batch of snapshot.leases()) {
-    for (const [id, { ttl }] of batch) leases.push([id, ttl]);
-  }
+  const leases = [...(await leaseTtlsIn(snapshot))];
   const fingerprint = await newestPut(snapshot);
   return { file, revision: snapshot.meta.revision, rows, leases, fingerprint };
 }
