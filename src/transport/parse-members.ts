@@ -1,5 +1,6 @@
 import { SyncerError } from '../base/errors/errors.ts';
 import type { Member } from '../base/model/changes.ts';
+import { stringsIn } from '../etcd/wire/conf-change.ts';
 
 /**
  * Parses a /members response. Member IDs are JSON numbers that can exceed 2^53, so they are quoted
@@ -41,12 +42,8 @@ function parseMember(item: unknown, url: string): Member {
   return {
     id: BigInt.asUintN(64, BigInt(fields.id)),
     name: typeof fields.name === 'string' ? fields.name : '',
-    peerUrls: strings(fields.peerURLs),
-    clientUrls: strings(fields.clientURLs),
+    peerUrls: stringsIn(fields.peerURLs),
+    clientUrls: stringsIn(fields.clientURLs),
     isLearner: fields.isLearner === true,
   };
-}
-
-function strings(value: unknown): string[] {
-  return Array.isArray(value) ? value.filter(item => typeof item === 'string') : [];
 }

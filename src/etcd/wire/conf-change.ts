@@ -70,14 +70,15 @@ export function decodeConfChangeContext(context: Uint8Array): ConfChangeMember {
   const fields = json as Record<string, unknown>;
   return {
     name: typeof fields.name === 'string' ? fields.name : '',
-    peerUrls: strings(fields.peerURLs),
-    clientUrls: strings(fields.clientURLs),
+    peerUrls: stringsIn(fields.peerURLs),
+    clientUrls: stringsIn(fields.clientURLs),
     isLearner: fields.isLearner === true,
     isPromote: fields.isPromote === true,
   };
 }
 
-function strings(value: unknown): readonly string[] {
+/** Reads a list of URLs from a member's JSON, in which Go writes an empty list as null. */
+export function stringsIn(value: unknown): string[] {
   return Array.isArray(value) ? value.filter(item => typeof item === 'string') : [];
 }
 

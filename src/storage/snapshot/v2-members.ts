@@ -1,5 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Member, MembershipState } from '../../base/model/changes.ts';
+import { stringsIn } from '../../etcd/wire/conf-change.ts';
 
 /** A serialized node of the v2 store (etcdserver/api/v2store, store.Save). */
 interface V2Node {
@@ -36,8 +37,8 @@ export function decodeV2Members(data: Uint8Array): MembershipState | undefined {
     members.set(id, {
       id,
       name: typeof attributes.name === 'string' ? attributes.name : '',
-      peerUrls: stringsOf(raft.peerURLs),
-      clientUrls: stringsOf(attributes.clientURLs),
+      peerUrls: stringsIn(raft.peerURLs),
+      clientUrls: stringsIn(attributes.clientURLs),
       isLearner: raft.isLearner === true,
     });
   }
@@ -74,10 +75,6 @@ function attributesOf(node: V2Node | undefined): Readonly<Record<string, unknown
   if (typeof node?.Value !== 'string' || node.Value === '') return {};
   const value = parse(node.Value);
   return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {};
-}
-
-function stringsOf(value: unknown): string[] {
-  return Array.isArray(value) ? value.filter(item => typeof item === 'string') : [];
 }
 
 function idOf(name: string): bigint {
