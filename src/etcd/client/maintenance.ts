@@ -1,7 +1,7 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import type { EtcdClient, WriterSource } from './etcd-client.ts';
-import { isEtcdError } from './grpc-errors.ts';
+import { unlessEtcdError } from './grpc-errors.ts';
 import { toId, toNumber } from './int64.ts';
 
 const STATUS_MS = 2_000;
@@ -45,9 +45,8 @@ export class Maintenance implements Disposable {
     for (const member of this.#members.values()) {
       // A member that refuses the repetition still waits for the compaction in progress.
       const writer = permit.writer(member);
-      await writer.compact(toNumber(header?.revision), { physical: true }).catch(error => {
-        if (!isEtcdError(error, 'required revision has been compacted')) throw error;
-      });
+      const compacting = writer.compact(toNumber(header?.revision), { physical: true });
+      await unlessEtcdError('required revision has been compacted', compacting);
     }
   }
 

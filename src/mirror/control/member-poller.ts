@@ -137,8 +137,7 @@ export class MemberPoller {
   }
 
   async #poll(url: string, cluster: Cluster, signal: AbortSignal): Promise<void> {
-    const endpoint = this.#endpoints.get(url) ?? {};
-    this.#endpoints.set(url, endpoint);
+    const endpoint = this.#endpoints.getOrInsert(url, {});
     if (performance.now() < (endpoint.retryAtMs ?? 0)) return;
     try {
       endpoint.client ??= await cluster.connect({ endpoints: [url], deadlineMs: DEADLINE_MS });

@@ -24,7 +24,8 @@ const ATTEMPTS = 3;
  */
 export async function compareHashes(options: HashOptions): Promise<KeyCheckProgress | undefined> {
   const { standby, logger, signal } = options;
-  const clients = standby.endpoints.map(endpoint => standby.onNewConnection(endpoint));
+  using opened = new DisposableStack();
+  const clients = standby.endpoints.map(endpoint => opened.use(standby.onNewConnection(endpoint)));
   try {
     const members = await orAborted(findResponding(clients, logger), signal);
     using primary = await orAborted(findMember(options), signal);
@@ -35,8 +36,6 @@ export async function compareHashes(options: HashOptions): Promise<KeyCheckProgr
     signal.throwIfAborted();
     if (!(error instanceof SyncerError)) throw error;
     logger.warn({ reason: error.message }, 'reading all keys, because a hash is not available');
-  } finally {
-    for (const client of clients) client.close();
   }
   return undefined;
 }
