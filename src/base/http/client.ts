@@ -5,6 +5,7 @@ import { errorText, SyncerError } from '../errors/errors.ts';
 import { lookup } from '../net/lookup.ts';
 import type { TlsSource } from '../tls/tls.ts';
 import { clientOptions } from '../tls/tls-context.ts';
+import { readUnlessLonger } from '../util/read-at-most.ts';
 import { presentCode, presentStatus } from './previous-release.ts';
 
 const TIMEOUT_MS = 5_000;
@@ -120,15 +121,9 @@ async function readError(
 }
 
 async function readText(response: IncomingMessage): Promise<string> {
-  const chunks: Buffer[] = [];
-  let length = 0;
-  for await (const chunk of response as AsyncIterable<Buffer>) {
-    length += chunk.length;
-    if (length > MAX_RESPONSE_BYTES)
-      throw new Error(`the response is larger than ${MAX_RESPONSE_BYTES} bytes`);
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks).toString('utf8');
+  const body = await readUnlessLonger(response, MAX_RESPONSE_BYTES);
+  if (body !== undefined) return body.toString('utf8');
+  throw new Error(`the response is larger than ${MAX_RESPONSE_BYTES} bytes`);
 }
 
 function unreachable(url: string, path: string, error: unknown): SyncerError {

@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import * as z from 'zod';
 import type { ErrorCode } from '../errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../errors/errors.ts';
+import { readUnlessLonger } from '../util/read-at-most.ts';
 import { hasTimedOut } from './client.ts';
 import { codeToSend } from './previous-release.ts';
 
@@ -67,21 +68,11 @@ export async function readBody(
   request: IncomingMessage,
   maxBytes: number = MAX_BODY_BYTES,
 ): Promise<Buffer> {
-  const chunks: Buffer[] = [];
-  let length = 0;
-  try {
-    for await (const chunk of request as AsyncIterable<Buffer>) {
-      length += chunk.length;
-      if (length > maxBytes) break;
-      chunks.push(chunk);
-    }
-  } catch (error) {
-    throw new SyncerError('HTTP_REQUEST', 'the request body is incomplete', {}, { cause: error });
-  }
-  if (length > maxBytes) {
-    throw new RequestError(413, `the request body is larger than ${maxBytes} bytes`);
-  }
-  return Buffer.concat(chunks);
+  const body = await readUnlessLonger(request, maxBytes).catch((cause: unknown) => {
+    throw new SyncerError('HTTP_REQUEST', 'the request body is incomplete', {}, { cause });
+  });
+  if (body !== undefined) return body;
+  throw new RequestError(413, `the request body is larger than ${maxBytes} bytes`);
 }
 
 /** Reads the body as JSON, treating an empty body as {}. Throws HTTP_REQUEST if it is invalid. */

@@ -18,12 +18,21 @@ export function readAtMost(path: string, maxBytes: number): Buffer {
 
 /** Reads a file that should be small. Throws as soon as it exceeds the limit, even if it is a device or a pipe. */
 export async function readSmallFile(path: string, maxMiB = 1): Promise<Buffer> {
+  const bytes = await readUnlessLonger(createReadStream(path), maxMiB * 1024 ** 2);
+  if (bytes === undefined) throw new Error(`the file is larger than the limit of ${maxMiB} MiB`);
+  return bytes;
+}
+
+/** Reads a stream to its end. Returns undefined as soon as it exceeds the limit. */
+export async function readUnlessLonger(
+  stream: AsyncIterable<Buffer>,
+  maxBytes: number,
+): Promise<Buffer | undefined> {
   const chunks: Buffer[] = [];
   let length = 0;
-  for await (const chunk of createReadStream(path) as AsyncIterable<Buffer>) {
+  for await (const chunk of stream) {
     length += chunk.length;
-    if (length > maxMiB * 1024 ** 2)
-      throw new Error(`the file is larger than the limit of ${maxMiB} MiB`);
+    if (length > maxBytes) return undefined;
     chunks.push(chunk);
   }
   return Buffer.concat(chunks, length);
