@@ -1,5 +1,6 @@
 import { refusalIn } from '../../base/errors/state-table.ts';
 import { type ByteString, fromByteString, utf8ToByteString } from '../../base/model/bytes.ts';
+import { SIDES } from '../../base/model/side.ts';
 import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { FAILBACK_WRITER, seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
@@ -9,7 +10,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeDeleteOp, writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
 import { STATES } from '../guards/state-table.ts';
-import { ClusterReader, SIDES } from './cluster-reader.ts';
+import { ClusterReader } from './cluster-reader.ts';
 import { removeOwnLearners } from './learners.ts';
 
 const NO_END = '' as ByteString;

@@ -1,5 +1,4 @@
-import { readdir } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { errorText } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { AuthState } from '../../base/model/changes.ts';
@@ -36,19 +35,14 @@ export function carryReviews(dataDir: Pick<DataDir, 'heldAuth'>): void {
  * that no API returns. Returns undefined if this instance has no snapshot of that revision.
  */
 export async function readSavedUsers(
-  dataDir: Pick<DataDir, 'failbackFolder'>,
+  dataDir: Pick<DataDir, 'failbackFolders'>,
   revision: number,
   logger: Logger,
 ): Promise<AuthState['users'] | undefined> {
-  const example = dataDir.failbackFolder(new Date());
-  const [root, start] = [dirname(example), basename(example).replace(/\d.*/, '')];
   try {
-    const latest = (await readdir(root))
-      .filter(name => name.startsWith(start))
-      .sort()
-      .at(-1);
+    const [latest] = await dataDir.failbackFolders();
     if (latest === undefined) return undefined;
-    await using snapshot = await SnapshotFile.open(join(root, latest, 'snapshot.db'), 'known');
+    await using snapshot = await SnapshotFile.open(join(latest, 'snapshot.db'), 'known');
     return snapshot.meta.revision === revision ? snapshot.meta.auth.users : undefined;
   } catch (error) {
     const text =

@@ -1,14 +1,13 @@
 import { errorText } from '../../base/errors/errors.ts';
+import { SIDES, type Side } from '../../base/model/side.ts';
 import { type ClusterCheckpoints, readClusterCheckpoints } from '../../checkpoint/upstream.ts';
-import { Cluster } from '../../clusters/cluster.ts';
+import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { Sides } from '../guards/latest-failback.ts';
 
 /** Short, because one of the clusters may be lost. */
 const LIMITS = { deadlineMs: 2_000 };
-
-export const SIDES = ['source', 'destination'] as const;
 
 export function opposite({ source, destination }: Sides): Sides {
   return { source: destination, destination: source };
@@ -17,28 +16,26 @@ export function opposite({ source, destination }: Sides): Sides {
 /** Reads the checkpoints of the two clusters that a context names, and keeps its connections. */
 export class ClusterReader implements Disposable {
   readonly #context: Context;
-  readonly #clients: Partial<Record<keyof Sides, EtcdClient>> = {};
+  readonly #clients: Partial<Record<Side, EtcdClient>> = {};
   /** Where `readCluster` has last found its cluster. */
-  #sideOf: { readonly id: bigint; readonly side: keyof Sides } | undefined;
+  #sideOf: { readonly id: bigint; readonly side: Side } | undefined;
 
   constructor(context: Context) {
     this.#context = context;
   }
 
-  async client(side: keyof Sides): Promise<EtcdClient> {
-    this.#clients[side] ??= await new Cluster(
-      side === 'source' ? side : 'dest',
-      this.#context,
-    ).connect(LIMITS);
+  async client(side: Side): Promise<EtcdClient> {
+    const cluster = side === 'source' ? sourceCluster : destinationCluster;
+    this.#clients[side] ??= await cluster(this.#context).connect(LIMITS);
     return this.#clients[side];
   }
 
-  async read(side: keyof Sides): Promise<ClusterCheckpoints> {
+  async read(side: Side): Promise<ClusterCheckpoints> {
     const client = await this.client(side);
     return await readClusterCheckpoints(client, this.#context.config.checkpointPrefix);
   }
 
-  async readIfReachable(side: keyof Sides): Promise<ClusterCheckpoints | undefined> {
+  async readIfReachable(side: Side): Promise<ClusterCheckpoints | undefined> {
     try {
       return await this.read(side);
     } catch (error) {
