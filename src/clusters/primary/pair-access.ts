@@ -1,5 +1,5 @@
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
-import { toSyncerError } from '../../base/errors/errors.ts';
+import { SyncerError, Timeout, toSyncerError } from '../../base/errors/errors.ts';
 import type { Side } from '../../base/model/side.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { withTimeout } from '../../base/util/pause.ts';
@@ -86,6 +86,10 @@ export class PairAccess implements Disposable {
       );
     } catch (error) {
       this.#close(side);
+      if (error instanceof Timeout && !signal.aborted) {
+        const code = side === 'source' ? 'SOURCE_UNREACHABLE' : 'DEST_UNREACHABLE';
+        throw new SyncerError(code, error.message, {}, { cause: error });
+      }
       const retryMs = RETRY_MS[toSyncerError(error).code];
       if (retryMs !== undefined)
         this.#refusals.set(side, { error, untilMs: performance.now() + retryMs });

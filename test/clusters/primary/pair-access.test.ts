@@ -26,3 +26,15 @@ test.each([
   await read();
   expect(open).toHaveBeenCalledTimes(attempts + 1);
 });
+
+test('a cluster that stays silent is unreachable', async () => {
+  useFakeClock();
+  const open = () => new Promise<never>(() => undefined);
+  using access = new PairAccess({ config: loadConfig({}, {}), environment: {}, logger }, open);
+  const error = access.read('destination', new AbortController().signal).catch(each => each);
+  await vi.advanceTimersByTimeAsync(8_000);
+  expect(await error).toMatchObject({
+    code: 'DEST_UNREACHABLE',
+    message: 'no response within 8 s',
+  });
+});
