@@ -64,7 +64,8 @@ export class NameService {
     const names = searchList(host, conf);
     const answer = await search({ names, servers: conf.servers, port, signal });
     if (answer.kind === 'found' || answer.kind === 'failed') return answer;
-    // nsswitch.conf may name further sources, such as mDNS. The first server has just responded, so
+    // nsswitch.conf may name further sources, such as mDNS. The C library can also tell a referral
+    // from an empty answer, and then asks the next server. The first server has just responded, so
     // getaddrinfo will not wait for it.
     const other = await this.#askSystem(host, signal);
     return other.kind === 'found' ? other : answer;

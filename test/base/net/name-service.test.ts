@@ -82,6 +82,12 @@ test("asks the system's other sources for a name that the first server does not 
   expect(await outcomeOf(resolver, 'b.local')).toBe(PRIVATE);
 });
 
+test('asks the C library after an empty response, which may be a referral', async () => {
+  const { resolver, getaddrinfo } = await setUp([{ '*': 'NODATA' }]);
+  getaddrinfo.mockResolvedValue([{ address: PRIVATE }]);
+  expect(await outcomeOf(resolver, 'b.')).toBe(PRIVATE);
+});
+
 test('can be cancelled, and says what each server did', async () => {
   const { resolver, getaddrinfo, untilAsked } = await setUp([{ '*': 'SERVFAIL' }, SILENT]);
   const resolving = resolver.resolve('b.');
