@@ -20,6 +20,7 @@ test("the plan distinguishes an old source without clients' writes from an unwat
   expect(printed(planText(PLAN))).toMatch(
     /old primary: +unknown, because no etcd-syncer is watching/,
   );
+  expect(printed(planText({ ...PLAN, blockers: ['a rehearsal'] }))).not.toContain('watching');
   expect(printed(planText(PLAN, { state: 'writable' }))).toMatch(/old primary: +none seen/);
   expect(printed(planText(PLAN, { state: 'writable', save_error: 'it was restored' }))).toMatch(
     /old primary: +unknown.*\n.*cluster: none seen/,

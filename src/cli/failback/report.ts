@@ -56,7 +56,8 @@ export function planText(plan: Plan, watched?: OldSourceStatus, flags: Confirmat
   const intent = ['A failback will:', ...numbered([...actions, overwrite]), MOVES_NO_CLIENTS];
   return printableLines([
     ...clusterLines(plan),
-    ...(isPrepared ? [] : lateWriteLines(plan, watched)),
+    // Nothing is watched before a promotion, which a blocked plan may lack.
+    ...(isPrepared || (!watched && plan.blockers.length > 0) ? [] : lateWriteLines(plan, watched)),
     ...verdictLines(plan, unsaved, [...(isPrepared ? [] : intent), ...notes]),
   ]);
 }
