@@ -22,7 +22,10 @@ export function enablesAutoCompaction(commandLine: readonly string[]): boolean {
   return /[1-9]/.test(retention);
 }
 
-export function compactionWarnings(facts: CompactionFacts): readonly string[] {
+export function compactionWarnings(
+  facts: CompactionFacts,
+  compactStandby = false,
+): readonly string[] {
   const { isReplicated, isCompacted, autoCompacts, hasKubernetes } = facts;
   // Only the leader compacts, so every member needs the flag.
   if (hasKubernetes || (autoCompacts.length > 0 && autoCompacts.every(Boolean))) return [];
@@ -31,7 +34,10 @@ export function compactionWarnings(facts: CompactionFacts): readonly string[] {
   const cause = isReplicated
     ? "the primary's compactions no longer reach a promoted standby"
     : 'no compaction has been seen at the standby';
+  const risk = compactStandby
+    ? '--compact-standby compacts the promoted cluster only while the service runs. Before you retire it,'
+    : `${cause}, so its database may grow until it rejects writes:`;
   return [
-    `${cause}, so its database may grow until it rejects writes: make sure that all its members have --auto-compaction-retention, or that a client compacts it`,
+    `${risk} make sure that all its members have --auto-compaction-retention, or that a client compacts it`,
   ];
 }

@@ -31,4 +31,7 @@ test.each<[string, Partial<CompactionFacts>, number]>([
     hasKubernetes: false,
   };
   expect(compactionWarnings({ ...usual, ...facts })).toHaveLength(count);
+  expect(compactionWarnings({ ...usual, ...facts }, true)).toEqual(
+    Array(count).fill(expect.stringContaining('only while the service runs')),
+  );
 });

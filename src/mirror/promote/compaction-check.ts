@@ -36,5 +36,5 @@ export async function checkDestinationCompaction(
   const [tls] = await Promise.allSettled([opening]);
   if (tls.status === 'fulfilled') tls.value.close();
   const isCompacted = (isReplicated && isSourceCompacted) || facts.isCompacted;
-  return compactionWarnings({ ...facts, isReplicated, isCompacted });
+  return compactionWarnings({ ...facts, isReplicated, isCompacted }, config.compactStandby);
 }

@@ -1,4 +1,4 @@
-import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, startRepeating } from '../../base/util/pause.ts';
 import { isPromoted, readClusterCheckpoints } from '../../checkpoint/upstream.ts';
@@ -37,7 +37,11 @@ export class PromotedCompactor {
         await orAborted(this.#follow(config, signal), signal);
       } catch (error) {
         if (signal.aborted || this.#promoted() !== config) return;
-        this.#report(`could not compact the promoted cluster: ${errorText(error)}`);
+        const { code, message: reason } = toSyncerError(error);
+        // The status reports an outage, during which another process may have replaced this primary.
+        if (code === 'DEST_UNREACHABLE')
+          this.#context.logger.debug({ reason }, 'could not compact');
+        else this.#report(`could not compact the promoted cluster: ${reason}`);
         await pause(RETRY_MS, signal).catch(() => undefined);
       }
     }, POLL_MS);
