@@ -75,6 +75,7 @@ export class RehearsalWork {
   async discard(until: AbortSignal): Promise<void> {
     const context = this.#context;
     const request = this.#promoter.waitingRequest;
+    this.#promoter.noteRehearsalEnding();
     using _task = startTask('ending the rehearsal');
     const cancelled = new AbortController();
     await using _cancellation = startRepeating(async () => {

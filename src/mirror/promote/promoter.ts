@@ -2,6 +2,7 @@ import { ERROR_CODES, isFatalSourceError } from '../../base/errors/error-codes.t
 import { errorText, SyncerError, toOperationError } from '../../base/errors/errors.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
 import { FINISH_REQUEST, type Promotion } from '../../server/operations/promotion-queue.ts';
+import { PromotionRun } from '../../server/operations/promotion-run.ts';
 import type { PromotionRequest, PromotionStatus } from '../../promotion/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { describeSave, type SaveOutcome } from '../../old-source/save-rehearsal.ts';
@@ -46,8 +47,8 @@ class WaitingPromotion implements Promotion {
   readonly isFinished = false;
   readonly isRecorded = false;
   readonly request: PromotionRequest;
-  /** The status of an earlier attempt that a source failure interrupted. */
-  readonly status: PromotionStatus | undefined;
+  /** Absent unless it is ending a rehearsal, or a source failure has interrupted an earlier attempt. */
+  status: PromotionStatus | undefined;
   readonly cancel: () => boolean;
   readonly startedMs = performance.now();
   hasEndedRehearsal = false;
@@ -139,6 +140,14 @@ export class Promoter {
     return this.#waiting?.request;
   }
 
+  /** Shows the waiting failover in the status, until it starts or is refused. */
+  noteRehearsalEnding(): void {
+    const waiting = this.#waiting;
+    if (waiting === undefined) return;
+    const run = new PromotionRun(waiting.request);
+    waiting.status = run.status({ ready: false, ends_rehearsal: true });
+  }
+
   /** Records that the waiting failover has waited for a rehearsal's end, and not for the source. */
   noteRehearsalEnded(saved?: SaveOutcome): void {
     if (this.#waiting === undefined) return;
@@ -188,7 +197,8 @@ export class Promoter {
    *
    * @param cause what ended the attempt to connect
    */
-  beginOffline({ code, message }: SyncerError, clusterId: bigint): MirrorPromotion | undefined {
+  beginOffline(cause: SyncerError, clusterId: bigint): MirrorPromotion | undefined {
+    const { code, message, details } = cause;
     const isFinishing = code === 'DEST_PROMOTED' && this.#context.config.afterPromote;
     const request = this.#waiting?.request ?? (isFinishing ? FINISH_REQUEST : undefined);
     if (request === undefined) return undefined;
@@ -200,7 +210,8 @@ export class Promoter {
       ERROR_CODES[code].about === 'learner' ? { code, text: message } : undefined;
     const diverged = code === 'SOURCE_HISTORY_DIVERGED' ? message : undefined;
     const isResumed = code === 'DEST_PROMOTED';
-    return this.#create(request, clusterId, { noLearnerReason, diverged, isResumed });
+    const wasOpen = request === FINISH_REQUEST && details.isOpen === true;
+    return this.#create(request, clusterId, { noLearnerReason, diverged, isResumed, wasOpen });
   }
 
   /** See `promoteOffline`. */
@@ -264,7 +275,7 @@ export class Promoter {
   #create(
     request: PromotionRequest,
     clusterId: bigint,
-    more: Pick<PromotionOptions, 'noLearnerReason' | 'diverged' | 'isLate' | 'isResumed'> = {},
+    more: Partial<PromotionOptions> = {},
   ): MirrorPromotion {
     const { promotions } = this.#context;
     const { pipeline } = this.#options;

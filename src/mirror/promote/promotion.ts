@@ -93,6 +93,8 @@ export interface PromotionOptions {
   readonly isLate?: boolean;
   /** True if the promotion record already exists, and this promotion finishes an earlier one. */
   readonly isResumed?: boolean;
+  /** True if that one had opened the destination. Loading the local data delays `resume`. */
+  readonly wasOpen?: boolean;
   /** Copies a rehearsal's keys from the destination to the data directory. */
   readonly keepRehearsal?: ((clusterId: bigint) => Promise<void>) | undefined;
   /** Awaited once the checkpoint says that the destination is open, before clients are invited. */
@@ -168,7 +170,7 @@ export class MirrorPromotion implements Promotion {
   }
 
   get phase(): Phase | undefined {
-    return this.#run.phase(this.isOpen, this.isFinished);
+    return this.#run.phase(this.isOpen || this.#options.wasOpen === true, this.isFinished);
   }
 
   get isRecorded(): boolean {

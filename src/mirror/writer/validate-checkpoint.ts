@@ -169,10 +169,8 @@ export function refusePromoted(checkpoint: Checkpoint): void {
   const promoted = `the standby was promoted at ${since}, after entry ${checkpoint.index}`;
   const unfinished =
     ', but is not ready for clients yet: if `etcd-syncer promote` was interrupted, run it again';
-  throw new SyncerError(
-    'DEST_PROMOTED',
-    promoted + (promotionRecord.openMs === undefined ? unfinished : ''),
-  );
+  const isOpen = promotionRecord.openMs !== undefined;
+  throw new SyncerError('DEST_PROMOTED', promoted + (isOpen ? '' : unfinished), { isOpen });
 }
 
 /**
