@@ -14,7 +14,8 @@ export async function readService(flags: Record<string, unknown>): Promise<Statu
   const logger = stderrLogger(config);
   try {
     const given = givenOptions(flags);
-    using running = await openTarget(config, given, logger);
+    // Commands call this repeatedly, and would print the same warning each time.
+    using running = await openTarget(config, given, logger.child({}, { level: 'silent' }));
     // While the direction changes, no instance is active.
     const status = await running.readActiveStatus().catch(() => fetchStatus(running));
     // Another pair's service may have taken the port.

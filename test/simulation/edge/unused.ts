@@ -97,6 +97,8 @@ export function createLogger(): Logger {
     (fields: unknown, text?: string): void =>
       currentHost().onLog(level, text === undefined ? {} : fields, text ?? String(fields));
   const levels = { info: at('info'), warn: at('warn'), error: at('error'), fatal: at('fatal') };
-  const logger = { ...levels, trace: nothing, debug: nothing, level: 'info', child: createLogger };
-  return logger as unknown as Logger;
+  const child = (_: object, options?: { readonly level?: string }) =>
+    options?.level === 'silent' ? { ...logger, info: nothing, warn: nothing } : createLogger();
+  const logger: object = { ...levels, trace: nothing, debug: nothing, level: 'info', child };
+  return logger as Logger;
 }

@@ -19,6 +19,7 @@ import {
 import {
   ACCEPT_INCOMPLETE,
   CONFIRM_CLEANUP,
+  END_REHEARSAL,
   EXIT_REFUSED,
   FAILOVER,
   fails,
@@ -50,7 +51,7 @@ import {
   valuesAt,
 } from './steps/keys.ts';
 import { grant, revoke } from './steps/leases.ts';
-import { followLogs, hasLogged, onLog, says } from './steps/logs.ts';
+import { followLogs, followOutput, hasLogged, onLog, says } from './steps/logs.ts';
 import { processOf, serviceOf, whileKilled, whileStopped } from './steps/machines.ts';
 import { kill, start, startAll } from './steps/power.ts';
 import { failOver, promotes } from './steps/promotions.ts';
@@ -133,7 +134,11 @@ feature(
     fails(FAILOVER, EXIT_REFUSED, '--cluster-id=<b>'),
     fails(`${FAILOVER} --cluster-id=1`, EXIT_REFUSED, '--cluster-id=<b>'),
     async stage => assert.equal(liveValues(stateAt(stage, 'standby')).size, 0),
-    must(`${FAILOVER} --cluster-id=<b>`),
+    stage =>
+      Promise.all([
+        must(`${FAILOVER} --cluster-id=<b>`)(stage),
+        untilStatus(({ promotion }) => promotion?.ends_rehearsal === true, undefined, 1)(stage),
+      ]),
     has('primary', TESTED, PRODUCTION),
   ],
 );
@@ -155,6 +160,22 @@ feature(
     },
     failOver,
     has('primary', TESTED, { a: 'source' }),
+  ],
+);
+
+feature(
+  'rehearsal-end-at-other-port',
+  'the end of a rehearsal warns only once that it does not use the admin socket',
+  ['watch'],
+  [
+    rehearseWithBacklog,
+    async stage => {
+      const { process, ended } = spawn(serviceOf(stage), `${END_REHEARSAL} --http-listen=s0:9381`);
+      const output = followOutput(process);
+      assert.equal((await ended).exitCode, 0);
+      assert.equal(output().match(/not using the admin socket/g)?.length, 1);
+    },
+    untilReplicating,
   ],
 );
 
