@@ -20,6 +20,8 @@ import { type FailbackRecord, type FailbackStep, failbackFile } from './record.t
 const POLL_MS = 250;
 /** After a power failure, the service may be up before the clusters. */
 const RESUME_MS = 60_000;
+/** An operator who has left a failback unpermitted for longer may have decided against it. */
+const RESUMABLE_MS = 3_600_000;
 
 export const ABORTED: SyncerError = new SyncerError('FAILBACK_FAILED', 'the failback was aborted');
 
@@ -58,6 +60,7 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
   readonly #source: Source;
   readonly #halt: AbortSignal;
   readonly #reader: ClusterReader;
+  readonly #isTooOld: boolean;
   #record: FailbackRecord;
   #planned: PlannedFailback | undefined;
   /** Says why the old source's checkpoint could not be read, if it could not. */
@@ -69,6 +72,7 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
     this.#source = source;
     this.#halt = halt;
     this.#reader = new ClusterReader(context);
+    this.#isTooOld = Date.now() - (record.save_ms ?? record.started_ms) > RESUMABLE_MS;
     this.#record = record;
     this.#planned = planned;
     this.save = save;
@@ -170,6 +174,7 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
    * clients back. Both raise the old source's revision, so the confirmation holds only without that.
    */
   async #planAgain(signal: AbortSignal): Promise<PlannedFailback> {
+    if (this.#isTooOld) throw notResumed('its save began over an hour ago');
     const record = this.#record;
     const deadlineMs = performance.now() + RESUME_MS;
     // The preflight has passed. It would try the learner's port, which a starting service may need.

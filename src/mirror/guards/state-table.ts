@@ -63,7 +63,7 @@ const REPLICATING: State = {
   ),
   'failback --abort': refuse(
     'FAILBACK_REFUSED',
-    "no failback is in progress at {either cluster}. To stop one that is still saving the old primary, run this on its host, with the service's options, or interrupt its command if no service runs there",
+    "no overwrite is pending at {either cluster}. A failback that is still saving the old primary does not show there, and continues: to stop it, run this on its host, with the service's options, or interrupt its command if no service runs there",
     [],
   ),
   'bootstrap --from-source': 'writes a snapshot to the standby',
