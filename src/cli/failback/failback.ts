@@ -14,7 +14,11 @@ import { fetchStatus } from '../inspect/status.ts';
 import { modeOf } from '../modes.ts';
 import { addOptions, parseCount } from '../options/command-options.ts';
 import { postAndWait } from '../service/long-request.ts';
-import { type OperationServer, openOperationServer } from '../service/operation-server.ts';
+import {
+  type OperationServer,
+  openOperationServer,
+  withFallback,
+} from '../service/operation-server.ts';
 import { adviseStart, readService } from '../service/running-service.ts';
 import { findSimultaneous } from '../service/simultaneous.ts';
 import { describeActiveInstance } from '../service/target.ts';
@@ -88,17 +92,20 @@ export function failbackCommand(parent: Command): void {
       const stopped = new AbortController();
       const { signal } = stopped;
       await using server = await openOperationServer(flags, 'failback', signal).catch(adviseStart);
-      const command = new FailbackCommand(server, flags, signal);
+      let command = new FailbackCommand(server, flags, signal);
       stopOnSignal(() => stopped.abort(new SyncerError('INTERRUPTED', command.ifInterrupted)));
-      const result = await orAborted(command.run(), signal);
+      const result = await withFallback(server, async used => {
+        command = new FailbackCommand(used, flags, signal);
+        const url = used.isInProcess ? undefined : used.client.url;
+        return { url, ...(await orAborted(command.run(), signal)) };
+      });
       const { outcome, plan } = result;
       // A repeated command has no plan.
       const initialCluster =
         outcome === 'completed' && plan === undefined
           ? (await fetchStatus(server.client)).replica?.initial_cluster
           : plan?.old_source.initial_cluster;
-      const url = server.isInProcess ? undefined : server.client.url;
-      printResult(flags, { url, ...result }, () => endText(result, initialCluster));
+      printResult(flags, result, () => endText(result, initialCluster));
       const wanted = flags.abort === true ? ['rolled-back'] : ['ready', 'prepared', 'completed'];
       if (!wanted.includes(outcome)) process.exitCode = EXIT_NOT_DONE;
     });

@@ -84,8 +84,9 @@ export async function openOperationServer(
 }
 
 /**
- * A service whose primary was restored keeps exiting, which is just when an undo or a resync is
- * needed. So if the service is lost during `use`, a server in this process repeats the work.
+ * A service whose primary was restored keeps exiting, and so does one without --after-promote after a
+ * promotion. That is just when an operation is needed, so if the service is lost during `use`, a
+ * server in this process repeats the work.
  */
 export async function withFallback<T>(
   server: OperationServer,

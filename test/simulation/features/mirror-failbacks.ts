@@ -390,6 +390,57 @@ for (const moment of Object.keys(MOMENTS) as (keyof typeof MOMENTS)[])
       ],
     );
 
+feature(
+  'failback-outlives-service',
+  'the command finishes the save by itself if the service exits',
+  ['watch'],
+  [
+    failOverLosing,
+    async stage => {
+      const { ended } = spawn(serviceOf(stage), 'failback --yes');
+      assert(await stage.world.until(() => MOMENTS.saving(stage), WAIT_MS, 1));
+      await whileKilled(async () => expectEnding(await ended, 0))(stage);
+    },
+    reportsLostWrites,
+  ],
+);
+feature(
+  'failback-killed-long-ago',
+  'a restarted service knows the primary at once, and does not resume a save after an hour',
+  ['mirror'],
+  [
+    failOverLosing,
+    killAt('saving', 'service'),
+    async stage => {
+      const { disk } = serviceOf(stage);
+      const record = required(disk.text(RECORD), 'the record');
+      disk.put(RECORD, Buffer.from(record.replace(/"save_ms": \d+/, '"save_ms": 1')));
+      const first = await untilStatus(({ promotion }) => !!promotion, undefined, 1)(stage);
+      assert.equal(first.overview?.primary.cluster, 'destination');
+    },
+    untilStatus(({ failback }) => failback?.error?.message.includes('over an hour') === true),
+    untilFailbackIsDue,
+    hasChanged('a', { lost: 'a' }),
+  ],
+);
+feature(
+  'lost-primary-not-compacted',
+  'the outage of a promoted primary is not reported as a failed compaction',
+  ['watch'],
+  [
+    option('compact-standby', true),
+    whileStopped(),
+    untilReplicating,
+    failOverLosing,
+    reportsLostWrites,
+    async stage => {
+      const lines = followLogs(stage);
+      await inTurn(kill('b'), wait(60), start('b'))(stage);
+      assert(!hasLogged(lines, 'could not compact the promoted'));
+    },
+  ],
+);
+
 const ABORTS = {
   saving: succeeds('failback --abort'),
   permitted: (stage: Stage) => run(addMachine(stage), 'failback --abort'),
@@ -441,6 +492,7 @@ feature(
         freeze('b'),
         untilStatus(({ failback }) => failback?.step === 'saving'),
       )(stage);
+      await run(addMachine(stage), 'failback --abort', EXIT_REFUSED, 'run this on its host');
       await run(service, 'failback --abort', 0, 'rolled back');
       assert.deepEqual([savesAt(service), service.disk.text(RECORD)], [[], undefined]);
     },
