@@ -1,9 +1,9 @@
-// The recipes of record-samples.ts for adoptions that were interrupted.
+// The recipes of record-samples.ts for adoptions.
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DATA, type Sample } from '../test/upgrade/sample.ts';
-import { fillSource, waitForStep } from './sample-steps.ts';
+import { fillSource, stop, waitForStep } from './sample-steps.ts';
 
 /** Kills `run` after it has fenced the empty destination. */
 export async function interruptedAdoption(sample: Sample): Promise<void> {
@@ -12,9 +12,23 @@ export async function interruptedAdoption(sample: Sample): Promise<void> {
 
 /** Kills `adopt --overwrite` after it has fenced a destination that has a key of its own. */
 export async function interruptedOverwrite(sample: Sample): Promise<void> {
-  await sample.destination.put(`${DATA}own`, 'yes');
-  const overwrite = `--overwrite=${await sample.destination.clusterId()}`;
-  await killDuring(sample, ['adopt', overwrite, '--force', '--yes'], 'saving');
+  await killDuring(sample, await prepareOverwrite(sample), 'saving');
+}
+
+/** Leaves the save of a destination that had a key of its own. */
+export async function overwritten(sample: Sample): Promise<void> {
+  await fillSource(sample);
+  await sample.output([...(await prepareOverwrite(sample)), ...sample.runFlags()]);
+  const syncer = await sample.run();
+  await syncer.caughtUp();
+  await syncer.until(({ saves }) => saves?.length === 1);
+  await stop(syncer);
+}
+
+/** Gives the destination a key, and returns the command that overwrites it. */
+async function prepareOverwrite({ destination }: Sample): Promise<string[]> {
+  await destination.put(`${DATA}own`, 'yes');
+  return ['adopt', `--overwrite=${await destination.clusterId()}`, '--force', '--yes'];
 }
 
 async function killDuring(sample: Sample, args: readonly string[], step: string): Promise<void> {

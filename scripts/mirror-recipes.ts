@@ -255,6 +255,14 @@ export async function withDoubt(sample: Sample): Promise<void> {
   assert.equal(await destination.get(`${DATA}renamed`), undefined);
 }
 
+/** Leaves the service's save of a key that only the destination had, and that `prune` has deleted. */
+export async function withSave(sample: Sample): Promise<void> {
+  await sample.destination.put(`${DATA}own`, 'yes');
+  const syncer = await replicate(sample, ['--on-nonempty=prune']);
+  await syncer.until(({ saves }) => saves?.length === 1);
+  await stop(syncer);
+}
+
 export async function slowLinkTo({ destination }: Sample): Promise<FaultLink> {
   const link = await FaultLink.start(destination.clientUrl);
   link.set(SLOW);

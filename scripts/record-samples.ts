@@ -7,7 +7,7 @@ import { mkdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { runCommand } from '../test/kit/run-command.ts';
 import { DATA, type Manifest, SAMPLES, Sample } from '../test/upgrade/sample.ts';
-import { interruptedAdoption, interruptedOverwrite } from './adoption-recipes.ts';
+import { interruptedAdoption, interruptedOverwrite, overwritten } from './adoption-recipes.ts';
 import { interruptedSuccession, withCopier } from './copier-recipes.ts';
 import {
   fromZooKeeper,
@@ -25,6 +25,7 @@ import {
   withHeldGrant,
   withHistory,
   withPendingSnapshot,
+  withSave,
   withSavedWrites,
 } from './mirror-recipes.ts';
 import {
@@ -165,6 +166,8 @@ const RECIPES: Readonly<Record<string, Recipe>> = {
     flags: ['--keep-watches'],
     record: interruptedSkip('isSkipping', 110),
   },
+  saved: { configuration: 'raft', record: withSave },
+  'replica-saved': { configuration: 'replica-adoption', record: overwritten },
 };
 const FIRST_PORT = 31_000;
 const PORTS_APART = 20;

@@ -3,7 +3,7 @@
 // Upgrades of a pair that `init` has set up.
 import { describe, expect, test } from 'vitest';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
-import { nightlyTest } from '../kit/nightly.ts';
+import { firstVariant, nightlyTest } from '../kit/nightly.ts';
 import { KEEP_HISTORY } from './history-commands.ts';
 import { expectNoCopy, NEW_KEY } from './mirror-checks.ts';
 import { expectNotSeeded } from './replica-checks.ts';
@@ -31,15 +31,25 @@ describe.concurrent('run continues with the configuration that init wrote', () =
     await expectNoCopy(sample, [NEW_KEY], () => expectReplicatingWithFile(sample));
   });
 
-  nightlyTest('other-release').each(['5d14ad3', 'a609976'])('%s, mirror mode', async release => {
-    await using sample = await Sample.restore(`${release}/init`);
-    await expectNoCopy(sample, [NEW_KEY], () => expectReplicatingWithFile(sample));
-  });
+  nightlyTest('other-release').each(['5d14ad3', 'a609976', '13de396'])(
+    '%s, mirror mode',
+    async release => {
+      await using sample = await Sample.restore(`${release}/init`);
+      await expectNoCopy(sample, [NEW_KEY], () => expectReplicatingWithFile(sample));
+    },
+  );
 
-  testFrom(['a609976', '0061478', '5d14ad3'], 'replica mode', async release => {
+  testFrom(['13de396', 'a609976', '0061478', '5d14ad3'], 'replica mode', async release => {
     await using sample = await Sample.restore(`${release}/replica-init`);
     await expectReplicatingWithFile(sample);
     expect(await sample.destination.keys(DATA)).toEqual(await sample.source.keys(DATA));
     await expectNotSeeded(sample.destination);
   });
 });
+
+for (const name of firstVariant(['replica-init', 'init']))
+  testFrom(['13de396'], `${name}: the emergency kit can fail over`, async release => {
+    await using sample = await Sample.restore(`${release}/${name}`);
+    const kit = '--config=etcd-syncer.emergency-kit/config.yaml';
+    expect(await sample.output(['status', kit])).toContain('This kit can fail over');
+  });

@@ -34,7 +34,7 @@ async function expectReversed(sample: Sample): Promise<void> {
 
 describe.concurrent('run with the configuration that a failback wrote', () => {
   testFrom(
-    RELEASES,
+    ['13de396', ...RELEASES],
     'checkpoint 5: it overwrites the old source, and keeps the saved writes',
     async release => {
       await using sample = await Sample.restore(`${release}/mirror-failback`);
@@ -48,7 +48,7 @@ describe.concurrent('run with the configuration that a failback wrote', () => {
   );
 
   testFrom(
-    RELEASES,
+    ['13de396', ...RELEASES],
     'checkpoint 5: it does not overwrite a write that was not saved',
     async release => {
       await using sample = await Sample.restore(`${release}/mirror-failback`);
@@ -87,7 +87,7 @@ describe.concurrent('run with the configuration that a failback wrote', () => {
 
 describe.concurrent('after a promotion', () => {
   testFrom(
-    RELEASES,
+    ['13de396', ...RELEASES],
     'checkpoint 6 stops run, and promote --standby-only finishes',
     async release => {
       await using sample = await Sample.restore(`${release}/promoting-standby-only`);

@@ -15,7 +15,7 @@ import { nightlyTestFrom, testFrom } from './test-from.ts';
 
 const REHEARSED = `${DATA}rehearsed`;
 const BACKLOG = `${DATA}backlog`;
-const RELEASES = ['a609976', '0061478', '34c12d7', '5d14ad3'];
+const RELEASES = ['13de396', 'a609976', '0061478', '34c12d7', '5d14ad3'];
 
 async function resumeRehearsal(sample: Sample): Promise<Syncer> {
   const syncer = await sample.run();
@@ -129,7 +129,7 @@ describe.concurrent('a rehearsal stays open', () => {
 describe.concurrent('run finishes an interrupted undo', () => {
   for (const step of ['requested', 'comparing'])
     nightlyTestFrom(
-      ['a609976', '0061478', '5d14ad3'],
+      [...(step === 'requested' ? ['13de396'] : []), 'a609976', '0061478', '5d14ad3'],
       `mirror mode, ${step}: the keys are not copied again`,
       async release => {
         await using sample = await Sample.restore(`${release}/undo-${step}`);

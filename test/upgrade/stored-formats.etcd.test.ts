@@ -3,6 +3,7 @@
 // Upgrades in place: this build starts on what a release has left on disk and in both clusters (scripts/record-samples.ts).
 // Only the command line, the HTTP port and etcd's own API are used, so that the tests do not depend on internal names.
 import { describe, expect } from 'vitest';
+import { firstVariant } from '../kit/nightly.ts';
 import { until } from '../kit/until.ts';
 import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../mirror/sources/zookeeper/kit/jars.ts';
 import { readNodes, Shell } from '../mirror/sources/zookeeper/kit/java-client.ts';
@@ -128,7 +129,7 @@ describe.concurrent('an upgrade keeps the progress of earlier commands', () => {
   });
 
   testFrom(
-    RECENT,
+    ['13de396', ...RECENT],
     'promote resumes, and attaches a key to its lease from lease record 1',
     async release => {
       await using sample = await Sample.restore(`${release}/promoting`);
@@ -150,3 +151,26 @@ describe.concurrent('an upgrade keeps the progress of earlier commands', () => {
     },
   );
 });
+
+for (const name of firstVariant(['replica-saved', 'saved']))
+  testFrom(
+    ['13de396'],
+    `${name}: the status lists save 1, and undo puts it back`,
+    async release => {
+      await using sample = await Sample.restore(`${release}/${name}`);
+      const { source, destination } = sample;
+      const own = `${DATA}own`;
+      const syncer = await sample.run();
+      await syncer.caughtUp();
+      await syncer.until(({ saves }) => saves?.[0]?.kind === 'overwrite');
+      const folder = (await syncer.status()).saves?.[0]?.folder;
+      const undo = ['undo', `--saved=${folder}`, `--data-dir=${sample.dataDir()}`, '--apply'];
+      // This release's saves cannot prove that no client has written the key since.
+      const skipped = await sample.command([...undo, `--key=${own}`]);
+      expect(skipped.exitCode, skipped.stderr).toBe(3);
+      expect(skipped.stdout).toContain('--overwrite-changed');
+      expect(await source.get(own)).toBeUndefined();
+      await sample.output([...undo, `--key=${own}`, '--overwrite-changed']);
+      await destination.untilValue(own, 'yes');
+    },
+  );
