@@ -111,7 +111,9 @@ function assessPair(facts: KitFacts, roles: PairRoles & { kind: 'paired' }): Ass
       error.code,
     );
   const warning = findWarning(facts, side);
-  if (warning) return verdict('warning', capitalize(warning.text), remedy, warning.code);
+  const isUntested = findings.some(each => each === warning && each.state === 'unknown');
+  const action = isUntested ? 'Repeat this command while etcd-syncer is replicating.' : remedy;
+  if (warning) return verdict('warning', capitalize(warning.text), action, warning.code);
   return verdict(
     'good',
     'This kit can fail over, also after the roles are swapped',
