@@ -46,7 +46,7 @@ type Configuration = (typeof CONFIGURATIONS)[number];
  * The type of a setting's value depends on the option.
  */
 const VARYING =
-  /^(findings\[\]\.code|(plan\.)?warnings\[\]|progress|leases\.|settings\[\]\.value$)/;
+  /^(findings\[\]\.code|(plan\.)?warnings\[\]|progress|leases\.|unrenewed_leases|settings\[\]\.value$)/;
 
 /** Runs every command that prints JSON on a restored sample, and returns the fields of each. */
 export async function listJsonFields(
