@@ -11,7 +11,7 @@ import type { SampleServer } from './sample-server.ts';
 import { savedValues } from './saved-writes.ts';
 import { testFrom } from './test-from.ts';
 
-const RELEASES = ['a609976', '5d14ad3'];
+const RELEASES = ['13de396', 'a609976', '5d14ad3'];
 
 async function grantedTtl(server: SampleServer): Promise<number> {
   const ID = (await server.get(LEASED))?.lease;

@@ -50,6 +50,11 @@ describe.concurrent('run continues with the configuration that init wrote', () =
 for (const name of firstVariant(['replica-init', 'init']))
   testFrom(['13de396'], `${name}: the emergency kit can fail over`, async release => {
     await using sample = await Sample.restore(`${release}/${name}`);
-    const kit = '--config=etcd-syncer.emergency-kit/config.yaml';
-    expect(await sample.output(['status', kit])).toContain('This kit can fail over');
+    const status = () =>
+      sample.output(['status', '--config=etcd-syncer.emergency-kit/config.yaml']);
+    // A replica's members accept a login only while they have a leader.
+    if (name === 'replica-init')
+      expect(await status()).toContain('Repeat this command while etcd-syncer is replicating');
+    await expectReplicatingWithFile(sample);
+    expect(await status()).toContain('This kit can fail over');
   });

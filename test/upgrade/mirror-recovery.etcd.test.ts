@@ -11,8 +11,8 @@ import { DATA, FAR_LESS_THAN_A_COPY, LEASED, Sample } from './sample.ts';
 import { savedValues, valuesIn } from './saved-writes.ts';
 import { testFrom } from './test-from.ts';
 
-const RELEASES = ['a609976', '3c29ab0', '0061478', '5d14ad3'];
-const WITH_DIRECTION_AND_NAMES = ['a609976', '0061478', '34c12d7', '5d14ad3'];
+const RELEASES = ['13de396', 'a609976', '3c29ab0', '0061478', '5d14ad3'];
+const WITH_DIRECTION_AND_NAMES = ['13de396', 'a609976', '0061478', '34c12d7', '5d14ad3'];
 const FOLLOWED = `${DATA}followed`;
 /** Written to the old source after the promotion. */
 const LOST = `${DATA}lost`;
@@ -34,7 +34,7 @@ async function expectReversed(sample: Sample): Promise<void> {
 
 describe.concurrent('run with the configuration that a failback wrote', () => {
   testFrom(
-    ['13de396', ...RELEASES],
+    RELEASES,
     'checkpoint 5: it overwrites the old source, and keeps the saved writes',
     async release => {
       await using sample = await Sample.restore(`${release}/mirror-failback`);
@@ -48,7 +48,7 @@ describe.concurrent('run with the configuration that a failback wrote', () => {
   );
 
   testFrom(
-    ['13de396', ...RELEASES],
+    RELEASES,
     'checkpoint 5: it does not overwrite a write that was not saved',
     async release => {
       await using sample = await Sample.restore(`${release}/mirror-failback`);
@@ -87,7 +87,7 @@ describe.concurrent('run with the configuration that a failback wrote', () => {
 
 describe.concurrent('after a promotion', () => {
   testFrom(
-    ['13de396', ...RELEASES],
+    RELEASES,
     'checkpoint 6 stops run, and promote --standby-only finishes',
     async release => {
       await using sample = await Sample.restore(`${release}/promoting-standby-only`);
@@ -174,7 +174,7 @@ testFrom(
 );
 
 testFrom(
-  ['13de396', ...WITH_DIRECTION_AND_NAMES],
+  WITH_DIRECTION_AND_NAMES,
   'member names 1: the status names the members of a lost source',
   async release => {
     await using sample = await Sample.restore(`${release}/rehearsing`);

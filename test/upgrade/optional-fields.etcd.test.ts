@@ -12,7 +12,7 @@ import { expectEqual, expectReplicating, NEW_KEY } from './mirror-checks.ts';
 import { DATA, LEASED, Sample } from './sample.ts';
 import { testFrom } from './test-from.ts';
 
-const RELEASES = ['a609976'];
+const RELEASES = ['13de396', 'a609976'];
 
 describe.concurrent('a difference that the self-check has found', () => {
   testFrom(RELEASES, '`doubt`: a failover warns of it', async release => {

@@ -67,7 +67,7 @@ describe.concurrent('a rehearsal stays open', () => {
   );
 
   testFrom(
-    ['a609976', '5d14ad3'],
+    ['13de396', 'a609976', '5d14ad3'],
     '`keepsHistory`: an undo returns to replication',
     async release => {
       await using sample = await Sample.restore(`${release}/replica-rehearsing-uncompacted`);
@@ -79,7 +79,7 @@ describe.concurrent('a rehearsal stays open', () => {
   );
 
   testFrom(
-    ['a609976', '5d14ad3'],
+    ['13de396', 'a609976', '5d14ad3'],
     '`earlierUndos`: a new data directory continues the count of undos',
     async release => {
       await using sample = await Sample.restore(`${release}/replica-rehearsing-again`);
@@ -129,7 +129,7 @@ describe.concurrent('a rehearsal stays open', () => {
 describe.concurrent('run finishes an interrupted undo', () => {
   for (const step of ['requested', 'comparing'])
     nightlyTestFrom(
-      [...(step === 'requested' ? ['13de396'] : []), 'a609976', '0061478', '5d14ad3'],
+      ['13de396', 'a609976', '0061478', '5d14ad3'],
       `mirror mode, ${step}: the keys are not copied again`,
       async release => {
         await using sample = await Sample.restore(`${release}/undo-${step}`);
@@ -146,7 +146,7 @@ describe.concurrent('run finishes an interrupted undo', () => {
 
   for (const step of ['saving', 'seeding'])
     nightlyTestFrom(
-      ['a609976', '0061478', '5d14ad3'],
+      ['13de396', 'a609976', '0061478', '5d14ad3'],
       `replica mode, ${step}: the standby returns to the source's revisions`,
       async release => {
         await using sample = await Sample.restore(`${release}/replica-undo-${step}`);

@@ -18,7 +18,7 @@ import { DATA, Sample } from './sample.ts';
 import { nightlyTestFrom, testFrom } from './test-from.ts';
 
 /** The releases that have every sample. */
-const RECENT = ['a609976', '10dfc38', '3c29ab0', '0061478', '5d14ad3'];
+const RECENT = ['13de396', 'a609976', '10dfc38', '3c29ab0', '0061478', '5d14ad3'];
 const ALL = ['13de396', 'a609976', '370c6cc', '10dfc38', '3c29ab0', '0061478', '5d14ad3'];
 
 async function untilWarm(passive: Syncer): Promise<void> {

@@ -18,7 +18,7 @@ import { DATA, Sample } from './sample.ts';
 import { savedValues } from './saved-writes.ts';
 import { testFrom } from './test-from.ts';
 
-const RELEASES = ['a609976', '3c29ab0', '0061478', '5d14ad3'];
+const RELEASES = ['13de396', 'a609976', '3c29ab0', '0061478', '5d14ad3'];
 const FOLLOWED = `${DATA}followed`;
 
 describe.concurrent('replication continues without a snapshot', () => {
@@ -102,8 +102,8 @@ describe.concurrent('promote --standby-only', () => {
 
 /** 0178b94 wrote the fields of replica record 4 before that format had its number. */
 const SKIPS = [
-  ['by-snapshot', 7_200_000, ['a609976', '5d14ad3', '0178b94']],
-  ['in-rounds', 220_000, ['0178b94', '5d14ad3', 'a609976']],
+  ['by-snapshot', 7_200_000, ['13de396', 'a609976', '5d14ad3', '0178b94']],
+  ['in-rounds', 220_000, ['0178b94', '5d14ad3', 'a609976', '13de396']],
 ] as const;
 
 for (const [name, skipped, releases] of firstVariant(SKIPS))
@@ -127,7 +127,7 @@ for (const [name, skipped, releases] of firstVariant(SKIPS))
   );
 
 /** Those after the first have a `.switchover` file. */
-const WITH_TIMELINES = ['3c29ab0', '34c12d7', '0061478', '5d14ad3', 'a609976'];
+const WITH_TIMELINES = ['3c29ab0', '34c12d7', '0061478', '5d14ad3', 'a609976', '13de396'];
 
 testFrom(
   WITH_TIMELINES,
@@ -138,7 +138,7 @@ testFrom(
     const deleted = `${DATA}deleted`;
     const mistake = Number((await primary.get(FOLLOWED))?.modRevision);
     // Since 5d14ad3, a switchover uses a revision for the primary record.
-    const deletion = mistake - 1 - (['5d14ad3', 'a609976'].includes(release) ? 1 : 0);
+    const deletion = mistake - 1 - (['5d14ad3', 'a609976', '13de396'].includes(release) ? 1 : 0);
     expect(await restoredValue(sample, deletion - 1, deleted)).toBe('soon');
     expect(await restoredValue(sample, mistake, FOLLOWED)).toBe('by mistake');
 

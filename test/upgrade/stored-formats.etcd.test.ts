@@ -21,7 +21,7 @@ import { testFrom } from './test-from.ts';
 const BACKLOG_AND_NEW = [`${DATA}backlog`, `${DATA}deleted`, NEW_KEY];
 
 /** The releases that have every sample. Those after 370c6cc added only optional fields to the formats in this file. */
-const RECENT = ['a609976', '370c6cc', '10dfc38', '3c29ab0', '0061478', '5d14ad3'];
+const RECENT = ['13de396', 'a609976', '370c6cc', '10dfc38', '3c29ab0', '0061478', '5d14ad3'];
 
 function testFromAll(title: string, body: (release: string) => Promise<void>): void {
   for (const releases of [['719d9bc'], RECENT]) testFrom(releases, title, body);
@@ -129,7 +129,7 @@ describe.concurrent('an upgrade keeps the progress of earlier commands', () => {
   });
 
   testFrom(
-    ['13de396', ...RECENT],
+    RECENT,
     'promote resumes, and attaches a key to its lease from lease record 1',
     async release => {
       await using sample = await Sample.restore(`${release}/promoting`);
