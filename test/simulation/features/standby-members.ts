@@ -347,3 +347,25 @@ feature(
   ],
   WITH_GATEWAYS,
 );
+
+feature(
+  'backup-in-member-replacement',
+  'no accident rolls a cluster back to disks from the middle of the replacement of a member',
+  ['mirror'],
+  [
+    loseWriteAt(2),
+    untilNamed('b3'),
+    async stage => {
+      // Without a quorum, the replacement lasts for several backups.
+      const member = memberOf(stage, 'standby');
+      member.crash();
+      stage.world.console.after(10_000, () => member.start());
+    },
+    replaceMember,
+    async ({ world, archive }) => {
+      for (let picks = 0; picks < 50; picks += 1)
+        assert.equal(archive.backupOf(world.standby).image.storages.size, 3);
+    },
+  ],
+  THREE,
+);

@@ -58,11 +58,13 @@ export class Archive {
   }
 
   #take(): void {
-    const { clusters, services, corrupt, primary } = this.#world;
+    const { clusters, services, corrupt, beingReplaced, primary } = this.#world;
     // A standby that is still being set up is not backed up.
     const isInUse = (cluster: ModelCluster): boolean =>
       cluster === primary || this.#world.dataOf(this.#world.stateOf(cluster)).size > 0;
-    for (const cluster of corrupt.size === 0 ? clusters.filter(isInUse) : [])
+    // An image from the middle of a replacement lacks a machine, which no operator could start again.
+    const isIntact = corrupt.size === 0 && beingReplaced.size === 0;
+    for (const cluster of isIntact ? clusters.filter(isInUse) : [])
       this.#backups.set(cluster, [...(this.#backups.get(cluster) ?? []), this.#backUp(cluster)]);
     for (const service of services)
       this.#disks.set(service, [...(this.#disks.get(service) ?? []), service.disk.copy()]);

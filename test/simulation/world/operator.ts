@@ -584,6 +584,7 @@ export class Operator {
     world.note('member replaced', member);
     this.#judge.destroy(undefined, () => cluster.retire(member));
     world.corrupt.delete(member);
+    world.beingReplaced.add(member);
     const listed = () => [...world.stateOf(cluster).membership.members.values()];
     const added = () => listed().find(each => each.id !== id && each.peerUrls[0] === peerUrl);
     for (let tries = 0; tries < 30 && added() === undefined; tries += 1) {
@@ -595,6 +596,7 @@ export class Operator {
     const { id: newId } = added() ?? {};
     if (newId === undefined) throw new Error(`${name} could not be replaced`);
     cluster.join(newId, name);
+    world.beingReplaced.delete(member);
   }
 }
 

@@ -28,6 +28,8 @@ export class World implements Environment {
   readonly machines: Service[] = [];
   /** The members that silently lack writes. */
   readonly corrupt = new Set<ModelMember>();
+  /** The retired members whose successors have yet to start. */
+  readonly beingReplaced = new Set<ModelMember>();
   /** The cluster that applications are configured to use. Only the operator changes that. */
   primary: ModelCluster;
   /** The cluster whose site has yet to be rebuilt. */
