@@ -50,6 +50,8 @@ export class FailoverReadiness {
           controller.state.undo,
           controller.direction?.protection?.hasBase,
           controller.rehearsals.outdated,
+          // An erased standby can list the same members as before.
+          controller.rehearsals.objection,
         ]),
       read: () => this.#inspect(),
       release: () => {

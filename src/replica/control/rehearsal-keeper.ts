@@ -1,7 +1,7 @@
 import { errorText } from '../../base/errors/errors.ts';
 import { repeat } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
-import { findObjection } from '../../clusters/overwrite/gate.ts';
+import { findObjection, type Objection } from '../../clusters/overwrite/gate.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
 import type { RehearsalStatus } from '../../status/rehearsal-status.ts';
 import type { ModeContext } from '../../server/mode.ts';
@@ -48,6 +48,7 @@ export class RehearsalKeeper {
   /** Since when a rehearsal or an undo has had no owner that responds. */
   #orphanedMs: number | undefined;
   #outdated: { readonly promotion: PromotionToUndo; readonly reason: string } | undefined;
+  #objection: Objection['kind'] | undefined;
 
   constructor(context: ModeContext, host: KeeperHost, fail: (error: unknown) => void) {
     this.#context = context;
@@ -86,6 +87,11 @@ export class RehearsalKeeper {
     return this.#outdated?.promotion === this.#record?.promotion
       ? this.#outdated?.reason
       : undefined;
+  }
+
+  /** The gate's objection to an undo at the last review. Unlike `outdated`, it includes a missing proof. */
+  get objection(): Objection['kind'] | undefined {
+    return this.#objection;
   }
 
   /** Runs until the signal is aborted. */
@@ -161,6 +167,7 @@ export class RehearsalKeeper {
     const objection = findObjection(evidence);
     const isContradicted = objection !== undefined && objection.kind !== 'unproven';
     if (isContradicted && this.#record !== before) return await this.review();
+    this.#objection = objection?.kind;
     // An owner that responds is about to send its record.
     this.#outdated =
       isContradicted && !state?.otherOwner ? { promotion, reason: objection.reason } : undefined;

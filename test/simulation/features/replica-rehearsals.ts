@@ -290,6 +290,23 @@ replicaFeature(
     failOverAlone('--cluster-id=<b>'),
   ],
 );
+replicaFeature(
+  'rehearsal-erases-standby-between-polls',
+  '"Can fail over" notices an erased standby whose members look the same as before',
+  [
+    rehearseAndWrite,
+    receive(),
+    untilCanFailOver('yes'),
+    rebuild('standby', 'same ID'),
+    // The record is compared with the standby every 10 s.
+    wait(15),
+    async stage => {
+      const { failover } = await statusOf(stage, serviceOf(stage));
+      assert.match(JSON.stringify(failover), /"answer":"no".*--cluster-id=/);
+    },
+    failOverAlone('--cluster-id=<b>'),
+  ],
+);
 for (const step of ['adopting', 'seeding'])
   replicaFeature(
     `standby-replaced-while-${step}`,
