@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { required } from '../../../src/base/util/required.ts';
 import { compareSync } from '../edge/bcrypt.ts';
 import type { AuthStore } from '../etcd/auth/store.ts';
-import { type Action, recovery } from '../world/actions.ts';
+import { type Action, recovery, withoutDirectory } from '../world/actions.ts';
 import { isSaved } from '../world/copies.ts';
 import { type Login, loginOptions } from '../world/logins.ts';
 import { APP_PREFIX } from '../world/setup.ts';
@@ -25,7 +25,7 @@ import { restartWith, serviceOf, whileStopped } from './steps/machines.ts';
 import { failOver } from './steps/promotions.ts';
 import { rehearse } from './steps/rehearsals.ts';
 import { untilEqual } from './steps/replication.ts';
-import { DIVERGED, untilGood, untilReceived, untilVerdict } from './steps/status.ts';
+import { DIVERGED, untilGood, untilReceived, untilStatus, untilVerdict } from './steps/status.ts';
 
 /* Users, roles and logins. The judge also checks each script against the rules in promises/access.ts. */
 
@@ -188,4 +188,30 @@ feature(
     untilHas('b', DOCS, { protected: '1' }),
   ],
   { auth: 'later' },
+);
+
+const untilHeld = ({ name }: Login, reason: string): Action =>
+  untilStatus(({ auth_held: held = [] }) =>
+    held.some(({ subject, what }) => subject === name && what.includes(reason)),
+  );
+
+feature(
+  'user-held-at-failback',
+  'a user that was held through a failback reaches the old primary once it is settled and repaired',
+  ['mirror'],
+  [
+    given(newUser, login => [
+      quiet,
+      withoutDirectory(({ administrator }) => administrator.deleteUser(login.name)),
+      untilHeld(login, 'exists only at the destination'),
+      failOver,
+      must('fence --stop-writes'),
+      must('failback'),
+      untilHeld(login, 'held at the failback'),
+      succeeds('auth held', 'check --repair'),
+      recovery,
+      untilAccepts('a', login),
+    ]),
+  ],
+  WITH_AUTH,
 );

@@ -204,7 +204,7 @@ export const DESTINATION_ERRORS = {
     what: 'A change to users, roles or the auth setting was not applied at the standby. If that leaves it more open than the primary, later keys wait.',
     why: 'The change could lock etcd-syncer out of the standby, could affect another tenant, or cannot be copied; the message says which.',
     action:
-      'List the changes with `etcd-syncer auth held`, and handle each by its subject. (a) A subject that begins with `auth`: follow the advice in its text, or see docs/2-set-up/mirror-mode.md#when-keys-wait. (b) A user, or `role:NAME`: make the change with etcdctl, at the standby unless the message names the primary, then run `etcd-syncer auth settle SUBJECT`. To stop replicating users and roles instead, restart with --auth=skip.',
+      'List the changes with `etcd-syncer auth held`, and handle each by its subject. (a) A subject that begins with `auth`: follow the advice in its text, or see docs/2-set-up/mirror-mode.md#when-keys-wait. (b) A user, or `role:NAME`: make the change with etcdctl, at the standby unless the message names the primary, then run `etcd-syncer auth settle SUBJECT`. Settling copies nothing, so follow it with `check --repair` for a user that was still held at a failback. To stop replicating users and roles instead, restart with --auth=skip.',
     effect: 'reported',
     appliesTo: APPLIES.etcdMirror,
   },
