@@ -65,7 +65,7 @@ function copiesOf({ syncer }: Mirror): string[] {
 }
 
 describe('after the test has wrecked the standby', () => {
-  nightlyTest('variant')('a failover works with the service stopped, under --ha', async () => {
+  test('a failover works with the service stopped, under --ha', async () => {
     await using mirror = await startPair(['--ha'], 1, SMALL);
     const { source, standby, syncer, command } = mirror;
     await rehearse(mirror);

@@ -1,5 +1,5 @@
 import type { LeaseReport } from '../../client-apps/inherited-leases/report.ts';
-import { SyncerError } from '../../base/errors/errors.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { required } from '../../base/util/required.ts';
 import { retry } from '../../base/util/retry.ts';
@@ -373,10 +373,13 @@ export class MirrorPromotion implements Promotion {
 
   async #compareMembers(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
     const { client, writer } = replication.destination;
-    const checkpoint =
-      this.#recorded ??
-      writer.checkpoint ??
-      (await readCheckpoint(client, this.#store(client).key)).checkpoint;
+    const readStored = () =>
+      readCheckpoint(client, this.#store(client).key).catch((error: unknown) => {
+        // A rehearsal's test may have overwritten it. The failover restores it, and compares again.
+        if (toSyncerError(error).code === 'DEST_CHECKPOINT_FORMAT') return undefined;
+        throw error;
+      });
+    const checkpoint = this.#recorded ?? writer.checkpoint ?? (await readStored())?.checkpoint;
     this.#run.differing = await findDifferingEndpoints(this.#context, client, signal, checkpoint);
   }
 
