@@ -134,43 +134,46 @@ test.concurrent('saves the writes that only A has, and allows a switchover back'
   expect(snapshot.meta.revision).toBe(6);
 });
 
-nightlyTest('variant').concurrent('resumes after a SIGKILL at each step, with auth', async () => {
-  await using pair = await startPair({ ctlFlags: ['--user=root:secret'] });
-  await pair.source.etcdctl(['user', 'add', 'root:secret']);
-  await pair.source.etcdctl(['auth', 'enable']);
-  const login = ['--source-user=root', `--source-password-file=${pair.secretFile('secret')}`];
-  await replicate(pair, login);
-  await failOver(pair);
-  await pair.source.etcdctl(['role', 'add', 'only-a']);
-  const restart = async (): Promise<void> => {
-    await pair.syncer.kill();
-    pair.members[0]?.signal('SIGCONT');
-    pair.syncer.start(login);
-  };
-  await begin(pair);
-  await restart();
-  await untilStep(pair, 'fencing');
-  await restart();
-  await untilStep(pair, 'fencing');
-  // Saving and seeding both need B, so they wait while it is stopped.
-  pair.members[0]?.signal('SIGSTOP');
-  await untilStep(pair, 'saving');
-  expect((await pair.syncer.status()).verdict?.text).toContain('A failback is in progress');
-  const metrics = () => pair.syncer.get('/metrics');
-  await expect.poll(metrics).toMatch(/^etcd_syncer_switchover_step\{step="saving"\} 1$/m);
-  await expect.poll(metrics).not.toMatch(/^etcd_syncer_switchover_step_seconds 0$/m);
-  await restart();
-  await untilStep(pair, 'seeding');
-  pair.members[0]?.signal('SIGSTOP');
-  expect(await post(pair, 'failback/abort')).toMatchObject({ code: 'FAILBACK_REFUSED' });
-  await restart();
-  await untilStep(pair, 'completed');
-  const saved = (await pair.syncer.status()).switchover?.failback?.saved;
-  expect(saved).toMatchObject({ changes: 1, users: 0, roles: 1 });
-  await expectFollowing(pair);
-  await restart();
-  await expectFollowing(pair);
-});
+nightlyTest('variant').concurrent(
+  'resumes after a SIGKILL at each step, with auth',
+  async ({ expect }) => {
+    await using pair = await startPair({ ctlFlags: ['--user=root:secret'] });
+    await pair.source.etcdctl(['user', 'add', 'root:secret']);
+    await pair.source.etcdctl(['auth', 'enable']);
+    const login = ['--source-user=root', `--source-password-file=${pair.secretFile('secret')}`];
+    await replicate(pair, login);
+    await failOver(pair);
+    await pair.source.etcdctl(['role', 'add', 'only-a']);
+    const restart = async (): Promise<void> => {
+      await pair.syncer.kill();
+      pair.members[0]?.signal('SIGCONT');
+      pair.syncer.start(login);
+    };
+    await begin(pair);
+    await restart();
+    await untilStep(pair, 'fencing');
+    await restart();
+    await untilStep(pair, 'fencing');
+    // Saving and seeding both need B, so they wait while it is stopped.
+    pair.members[0]?.signal('SIGSTOP');
+    await untilStep(pair, 'saving');
+    expect((await pair.syncer.status()).verdict?.text).toContain('A failback is in progress');
+    const metrics = () => pair.syncer.get('/metrics');
+    await expect.poll(metrics).toMatch(/^etcd_syncer_switchover_step\{step="saving"\} 1$/m);
+    await expect.poll(metrics).not.toMatch(/^etcd_syncer_switchover_step_seconds 0$/m);
+    await restart();
+    await untilStep(pair, 'seeding');
+    pair.members[0]?.signal('SIGSTOP');
+    expect(await post(pair, 'failback/abort')).toMatchObject({ code: 'FAILBACK_REFUSED' });
+    await restart();
+    await untilStep(pair, 'completed');
+    const saved = (await pair.syncer.status()).switchover?.failback?.saved;
+    expect(saved).toMatchObject({ changes: 1, users: 0, roles: 1 });
+    await expectFollowing(pair);
+    await restart();
+    await expectFollowing(pair);
+  },
+);
 
 nightlyTest('variant').concurrent('--abort releases A, before and after the fence', async () => {
   await using pair = await startPair();
