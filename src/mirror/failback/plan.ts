@@ -135,7 +135,7 @@ export function checkpointWarnings({ old, promoted }: Clusters): readonly string
     );
   return [
     promotionRecordOf(record)?.areLeasesSettled === false &&
-      'the promotion has not finished revoking unused leases: after a failback now, those that still have a raised TTL expire only after --lease-ttl-floor',
+      'the promotion has not finished revoking unused leases: after a failback now, the rest expire only after --lease-ttl-floor',
     !isWholeCopy(record) &&
       'the standby was promoted with incomplete data: keys that it never received are deleted at the old primary, and remain only in the saved snapshot',
     !ownsAllKeys(record) &&
