@@ -22,6 +22,8 @@ export interface NonemptyRules {
   readonly onNonempty: OnNonempty;
   /** `Policy.sourceEndpoints`, if a failback has reversed the configured direction. */
   readonly reversedFrom?: readonly string[] | undefined;
+  /** True if the data directory has seen a primary record of this pair, which the clusters may have lost. */
+  readonly hasSeenPromotion?: () => Promise<boolean>;
 }
 
 /** The kinds of destination data that belong to this pair even if no local state contains them. */

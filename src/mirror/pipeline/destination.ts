@@ -4,6 +4,7 @@ import type { Logger } from '../../base/logger.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { AuthState } from '../../base/model/changes.ts';
 import { checkpointKey } from '../../checkpoint/checkpoint.ts';
+import { readHighestEpoch } from '../../clusters/primary/highest-epoch.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { Config } from '../../config/options.ts';
@@ -97,6 +98,7 @@ export function buildDestination(
     checkpointKey: checkpointKey(checkpointPrefix, clusterId),
     onNonempty: config.onNonempty,
     reversedFrom: config.hasSwappedLogins ? hashesOf(config.sourceEndpoints) : undefined,
+    hasSeenPromotion: async () => (await readHighestEpoch({ config, logger })) > 0,
     skipCompaction: config.skipCompaction,
     writerName: newWriterName(),
     logger,

@@ -4,6 +4,7 @@ import {
   type Action,
   inTurn,
   loseDirectory,
+  option,
   outdatedBy,
   powerOff,
   powerOn,
@@ -35,7 +36,14 @@ import { removeFile } from './steps/files.ts';
 import { times, wait } from './steps/flow.ts';
 import { CHECKPOINT_PREFIX, put, removePrefix, untilHas, valuesAt } from './steps/keys.ts';
 import { putLeased } from './steps/leases.ts';
-import { configure, restart, serviceOf, whileStopped } from './steps/machines.ts';
+import {
+  configure,
+  machineOf,
+  restart,
+  serviceOf,
+  whileStopped,
+  whileStoppedAt,
+} from './steps/machines.ts';
 import { kill, reboot, start } from './steps/power.ts';
 import { failOver } from './steps/promotions.ts';
 import { pollStatus, untilReplicating, untilStatus } from './steps/status.ts';
@@ -296,6 +304,33 @@ feature(
     untilHas('a', 'kept/', { a: '1' }),
     succeeds(FAILBACK_OF_ALL),
     clientsMoveTo('b'),
+  ],
+);
+
+feature(
+  'erased-promotion-not-pruned',
+  'a new instance that has only read the primary record does not prune the erased primary',
+  ['mirror-ha'],
+  [
+    quiet,
+    must(FAILOVER),
+    kill('s1'),
+    async stage => machineOf(stage, 's1').replaceDisk(),
+    start('s1'),
+    wait(20),
+    kill('s0'),
+    whileStoppedAt(
+      's1',
+      rebuild('primary', 'same ID'),
+      untilServing('b'),
+      put('b', 'doc/kept'),
+      option('on-nonempty', 'prune'),
+    ),
+    wait(30),
+    untilHas('b', 'doc/', { kept: '1' }),
+    exitsWith('DEST_CHECKPOINT_FOREIGN', 's1'),
+    option('on-nonempty', undefined),
+    start('s0'),
   ],
 );
 

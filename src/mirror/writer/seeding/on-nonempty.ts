@@ -46,6 +46,7 @@ export async function planAcquire(
     logger,
     onNonempty: configured,
     reversedFrom,
+    hasSeenPromotion,
   }: DestinationParts & NonemptyRules,
   isSourceGone: boolean,
 ): Promise<AcquirePlan> {
@@ -58,7 +59,11 @@ export async function planAcquire(
   // nothing is pruned.
   const mode = isSourceGone ? 'refuse' : onNonempty;
   const target = { client, filter, clusterId };
-  const { foreignKeys, seeding: needed } = await permitAcquire(found, target, { onNonempty: mode });
+  const rules = {
+    onNonempty: mode,
+    ...(!reversedFrom && hasSeenPromotion && { hasSeenPromotion }),
+  };
+  const { foreignKeys, seeding: needed } = await permitAcquire(found, target, rules);
   // Later entries would not supply the users and roles that were skipped until now.
   const lacksAuth = found?.policy.skipsAuth === true && replicatesAuth;
   // In a service registry, other clients may bind replicated keys to their own leases, which may
@@ -116,7 +121,7 @@ export function hasOtherFilter(found: Checkpoint | undefined, filter: KeyFilter)
 export async function permitAcquire(
   found: Checkpoint | undefined,
   target: AcquireTarget,
-  { onNonempty: mode }: NonemptyRules,
+  { onNonempty: mode, hasSeenPromotion }: NonemptyRules,
 ): Promise<Omit<AcquirePlan, 'policy'>> {
   const { client, filter, clusterId } = target;
   const obstacle = await findForeignKeys(found, target, mode);
@@ -128,10 +133,12 @@ export async function permitAcquire(
       '. It has been promoted, and `etcd-syncer failback` makes the old primary its standby';
     throw new SyncerError('DEST_NOT_EMPTY', isPromoted ? obstacle + advice : obstacle);
   }
+  // A promoted cluster that was erased has lost its checkpoint and its record, but not its clients.
+  const wasPromoted = found === undefined && (await hasSeenPromotion?.()) === true;
   // The operator's `resync` has permitted what the option alone may not do.
   const foreignKeys = isResyncing(found)
     ? undefined
-    : { mode, ...(await readOtherOwners(client, filter, clusterId)) };
+    : { mode, ...(await readOtherOwners(client, filter, clusterId, wasPromoted)) };
   if (foreignKeys !== undefined) refuseOtherOwners(found, foreignKeys);
   // The comparison saves what it replaces, which the source's entries would not.
   const cause = found === undefined && (await findRehearsalCause(target));

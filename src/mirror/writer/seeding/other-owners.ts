@@ -8,11 +8,16 @@ import type { Objection } from '../../../clusters/overwrite/gate.ts';
 import { readRecords } from '../../../clusters/primary/read.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 
-/** Reads whom the existing keys in the replicated ranges may belong to, under any source ID. */
+/**
+ * Reads whom the existing keys in the replicated ranges may belong to, under any source ID.
+ *
+ * @param wasPromoted true if the caller knows of a promotion that the destination may no longer record
+ */
 export async function readOtherOwners(
   client: EtcdClient,
   filter: KeyFilter,
   sourceId: bigint,
+  wasPromoted = false,
 ): Promise<Omit<ForeignKeysEvidence, 'mode'>> {
   const [checkpoints, { clusterId, records }] = await Promise.all([
     readCheckpoints(client, filter.checkpointPrefix),
@@ -33,6 +38,7 @@ export async function readOtherOwners(
     if (standby === sourceId) return [{ sourceId, isPromoted: true, keys: 'same' }];
     return filter.isIdentity ? [{ sourceId: standby, isPromoted: true, keys: 'overlapping' }] : [];
   });
+  if (wasPromoted) promotions.push({ sourceId, isPromoted: true, keys: 'same' });
   return { clusterId, owners: [...pairs, ...promotions] };
 }
 
