@@ -92,7 +92,10 @@ export class Learner {
     this.proposals = new Proposals(options.id, () => this.#leader);
     this.#electionTimeoutMs = options.electionTimeoutMs;
     this.#terms = options.terms.clone();
-    this.#term = options.hardState.term;
+    // Without an entry or a vote, the stored term promises nothing. It would hide a recreated
+    // source, whose leader has a lower term, and no committed entry would show the difference.
+    const isBlank = this.#terms.lastIndex === NO_INDEX && options.hardState.vote === NO_NODE;
+    this.#term = isBlank ? 0 : options.hardState.term;
     this.#vote = options.hardState.vote;
     // A stored commit index must not exceed the stored log.
     this.#commit = Math.max(

@@ -78,6 +78,23 @@ class Shell {
   }
 }
 
+describe('the stored term', () => {
+  test.for([
+    { has: 'nothing else', index: 0, vote: 0n, term: 2 },
+    { has: 'a vote', index: 0, vote: LEADER, term: 7 },
+    { has: 'a log', index: 3, vote: 0n, term: 7 },
+  ])('is $term after an append in term 2, if the learner has $has', ({ index, vote, term }) => {
+    const learner = new Learner({
+      id: SELF,
+      terms: new LogTerms({ index, term: Math.min(index, 1) }),
+      hardState: { term: 7, vote, commit: index },
+      electionTimeoutMs: 1_000,
+    });
+    learner.step(append(0, 0, entries(1, 2), 0), 0);
+    expect(learner.term).toBe(term);
+  });
+});
+
 describe('append', () => {
   test('is acknowledged only after the sync, with the highest index', () => {
     const shell = new Shell();

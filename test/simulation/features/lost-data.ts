@@ -512,6 +512,27 @@ feature(
   WHOLE_LOG,
 );
 
+feature(
+  'recreated-before-first-entry',
+  'a source is refused if it is recreated when a new data directory has only its term',
+  ['replica'],
+  [
+    // This leaves the primary in a later term than a new cluster has.
+    reversal,
+    quiet,
+    untilEqual,
+    wait(5),
+    loseServiceDisk,
+    start('s0'),
+    untilError('LOG_LOST'),
+    keeping(
+      stage => dataAt(stage, 'standby'),
+      rebuild('primary', 'same ID'),
+      exitsWith(/SOURCE_HISTORY_DIVERGED|STANDBY_AHEAD/),
+    ),
+  ],
+);
+
 /* A cluster that was rebuilt. */
 
 feature(
