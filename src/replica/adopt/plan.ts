@@ -148,8 +148,9 @@ async function readSource({ config }: Context, client: EtcdClient): Promise<Sour
     ...checkpoints.filter(each => !isOpened(each)).map(({ clusterId }) => clusterId),
   ];
   const isReversed = config.reversedEndpoints !== undefined;
+  const hasChangedRoles = config.dataDir.path !== config.dataDir.root.path;
   const learnerId = view.members.find(isSyncerLearner)?.id;
-  return { ...view, revision, upstream, isReversed, learnerId };
+  return { ...view, revision, upstream, isReversed, hasChangedRoles, learnerId };
 }
 
 /** Checks the data first, so that a wrong cluster is refused even while a member is down. */

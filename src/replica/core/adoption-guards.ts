@@ -46,6 +46,8 @@ export interface Source {
   readonly upstream: readonly bigint[];
   /** True if it is the configured destination, because the roles have been reversed. */
   readonly isReversed: boolean;
+  /** True if the data directory records a switchover or failback, even one back to the configured roles. */
+  readonly hasChangedRoles: boolean;
   /** The learner that etcd-syncer has added to it, if any. */
   readonly learnerId?: bigint | undefined;
 }
@@ -58,6 +60,9 @@ export interface ListedDestination {
 }
 
 const SWAPPED = 'check that --source-endpoints and --dest-endpoints are not swapped';
+/** The instances share the options' order, so one that has missed a change of roles must not swap them. */
+const OUTDATED =
+  'if clients use it, the data directory is outdated, so run `etcd-syncer reset` here, and start this instance again';
 const FAIL_BACK =
   'Clients may be using it. To make the old primary its standby, start etcd-syncer with --after-promote, and run `etcd-syncer failback`';
 
@@ -97,7 +102,8 @@ export function findPairBlocker(
     return `the source is a standby of the destination: ${SWAPPED}, as they are if a switchover has reversed the direction and the data directory is new`;
   if (learnerId === undefined) return undefined;
   const remove = `\`etcdctl --endpoints=${endpoints.join()} member remove ${learnerId.toString(16)}\``;
-  return `the destination, cluster ${id}, has a learner, as a source would: ${checkDirection(source)}. Only if clients have left that cluster for the source, remove the learner with ${remove}`;
+  const advice = source.hasChangedRoles ? OUTDATED : SWAPPED;
+  return `the destination, cluster ${id}, has a learner, as a source would: ${advice}. Only if clients have left that cluster for the source, remove the learner with ${remove}`;
 }
 
 /** @param request undefined for `run`, which never overwrites */

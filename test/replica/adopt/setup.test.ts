@@ -101,7 +101,13 @@ test("after a switchover, a cluster without TLS files of its own gets the old so
 });
 
 describe('the guards', () => {
-  const source = { clusterId: 0xan, revision: 9, upstream: [0xcn], isReversed: false };
+  const source = {
+    clusterId: 0xan,
+    revision: 9,
+    upstream: [0xcn],
+    isReversed: false,
+    hasChangedRoles: false,
+  };
   const contents = { revision: 5, leases: 0, users: 0, hasV2Keys: false };
   const base: Destination = {
     clusterId: 0xbn,

@@ -27,8 +27,10 @@ import { learnersAt } from './steps/members.ts';
 import { SWAPPED, withNewInstances, withNewPair } from './steps/pairs.ts';
 import { kill, start } from './steps/power.ts';
 import {
+  failOverFrom,
   SWITCHOVER_FILE,
   switchOver,
+  untilFailbackIsDue,
   untilPrimary,
   untilRecorded,
   untilSwitchable,
@@ -107,6 +109,37 @@ feature(
       withoutDirectory(restore(backup)),
     ]),
     async stage => assert.doesNotMatch(await exitsWith('ADOPTION_REFUSED')(stage), /not swapped/),
+  ],
+);
+feature(
+  'switchover-missed-in-failback',
+  'a data directory that has missed a switchover is told to reset, not to swap the endpoints',
+  ['replica'],
+  [
+    switchOver,
+    failOverFrom('b'),
+    untilFailbackIsDue,
+    begin('failback --yes'),
+    untilRecorded('seeding'),
+    given(
+      stage => serviceOf(stage).disk.copy(),
+      outdated => [
+        untilPrimary('a'),
+        switchOver,
+        untilPrimary('b'),
+        stage =>
+          serviceOf(stage).whileStopped(async () => {
+            const { world, judge } = stage;
+            judge.destroy(world.standby, () => world.standby.restore(stateAt(stage, 'a'), {}));
+            judge.destroy(undefined, () => serviceOf(stage).replaceDisk(outdated));
+          }),
+      ],
+    ),
+    async stage => {
+      const refusal = await exitsWith('ADOPTION_REFUSED')(stage);
+      assert.match(refusal, /has a learner.*`etcd-syncer reset/);
+      assert.doesNotMatch(refusal, /not swapped/);
+    },
   ],
 );
 feature(
