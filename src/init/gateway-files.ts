@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { dirname, join, parse } from 'node:path';
+import { GATEWAY_USER } from '../base/model/auth.ts';
 import { keyTypeOf, probeMembers } from '../base/tls/member-probe.ts';
 import { readPkiFolder } from '../base/tls/pki-folder.ts';
 import { clientOptions } from '../base/tls/tls-context.ts';
@@ -24,7 +25,6 @@ import { isSecure } from './endpoints.ts';
 import type { Facts } from './facts.ts';
 import {
   findGatewayObstacle,
-  GATEWAY_USER,
   gatewayChoices,
   type GatewayFacts,
   gatewayFileOf,

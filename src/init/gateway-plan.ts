@@ -1,4 +1,5 @@
 import { dirname, join, parse } from 'node:path';
+import { GATEWAY_USER } from '../base/model/auth.ts';
 import type { OptionPrefix } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import { GATEWAY_CONFIG, PACKAGED_CONFIG } from '../config/systemd.ts';
@@ -8,9 +9,6 @@ import type { Choice, Facts } from './facts.ts';
 import { OPTION_PREFIXES, type Settings } from './request.ts';
 
 /* Decides whether a new pair can have gateways, and their configuration and login. Pure. */
-
-/** Also the common name of the gateway's certificates, unless it has a password. */
-export const GATEWAY_USER = 'etcd-syncer-gateway';
 
 /** What a gateway has of its own. */
 export interface GatewayFacts {

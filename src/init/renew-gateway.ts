@@ -1,3 +1,4 @@
+import { GATEWAY_USER } from '../base/model/auth.ts';
 import { errorText } from '../base/errors/errors.ts';
 import { readConfigFile } from '../config/config-file.ts';
 import type { Context } from '../config/context.ts';
@@ -6,7 +7,6 @@ import { isServiceConfig } from '../config/systemd.ts';
 import { choicesText, isWrittenByInit } from './config-text.ts';
 import { fileListOf, passwordFileOf, prepareLogin, type WrittenGateway } from './gateway-files.ts';
 import {
-  GATEWAY_USER,
   gatewayFileOf,
   gatewayLogins,
   type LoginFacts,

@@ -5,7 +5,7 @@ import { surveyClients } from '../client-apps/survey/survey.ts';
 import { readTokenKind } from '../client-apps/survey/tokens.ts';
 import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../base/errors/errors.ts';
-import { NEW_AUTH_STATE } from '../base/model/auth.ts';
+import { GATEWAY_USER, NEW_AUTH_STATE } from '../base/model/auth.ts';
 import type { ByteString } from '../base/model/bytes.ts';
 import { FROM_KEY } from '../base/model/ranges.ts';
 import { isVirtual } from '../base/model/virtual-members.ts';
@@ -34,7 +34,6 @@ import { EMPTY_REVISION } from '../replica/core/adoption-guards.ts';
 import { describeCopiers } from '../server/status/probes/copier-watch.ts';
 import { refusePeerUrls, urlsBehind } from './endpoints.ts';
 import type { Cluster, Contents, Destination, Facts, Source } from './facts.ts';
-import { GATEWAY_USER } from './gateway-plan.ts';
 import {
   findCheckpointPrefix,
   findOtherPrimary,

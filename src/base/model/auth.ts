@@ -20,6 +20,8 @@ export function authBytes({ users, roles }: AuthState): number {
 }
 
 export const ROOT = 'root' as ByteString;
+/** The user that `init` gives the gateways, and the common name of their certificates unless it has a password. */
+export const GATEWAY_USER = 'etcd-syncer-gateway';
 
 /** As in etcd, having a role named root is enough: the role itself need not exist. */
 export function isAdmin(user: User): boolean {

@@ -1,8 +1,8 @@
+import { GATEWAY_USER } from '../../base/model/auth.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
 import type { Config } from '../../config/options.ts';
 import { isServiceConfig } from '../../config/systemd.ts';
 import type { GatewaySetup, WrittenGateway } from '../../init/gateway-files.ts';
-import { GATEWAY_USER } from '../../init/gateway-plan.ts';
 import type { GatewayRenewal } from '../../init/renew-gateway.ts';
 import { OPTION_PREFIXES, SIDE_NAMES } from '../../init/request.ts';
 import { signingCommands } from './init-certificates.ts';

@@ -1,5 +1,5 @@
 import { errorText } from '../../base/errors/errors.ts';
-import { ROOT } from '../../base/model/auth.ts';
+import { GATEWAY_USER, ROOT } from '../../base/model/auth.ts';
 import { compareBytes, EMPTY_BYTES } from '../../base/model/bytes.ts';
 import { repeat, withTimeout } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
@@ -78,6 +78,8 @@ export class IndexLeveler {
     for (const [i, data] of span.own.entries()) {
       const login = simpleLoginOf(data);
       if (login === undefined || this.#isInspection(login)) continue;
+      // A gateway logs in at each member, and never takes a token to the other cluster.
+      if (login.user === GATEWAY_USER) continue;
       // Applications commonly log in as root too.
       if (login.user === this.#ownUser && login.user !== ROOT)
         this.#gap.ownTokenIssued(span.first + i, performance.now());
