@@ -14,7 +14,7 @@ const RENEW_MS = 120_000;
 
 /** The primary's clients, which write, compact and renew the leases. Like real ones, they retry. */
 export class Clients implements AsyncDisposable {
-  readonly #running = new AsyncDisposableStack();
+  #running = new AsyncDisposableStack();
   readonly #leases: number;
   readonly #log: (text: string) => void;
   /** undefined while the clients are stopped. */
@@ -51,7 +51,8 @@ export class Clients implements AsyncDisposable {
   }
 
   async stop(): Promise<void> {
-    await this.#running[Symbol.asyncDispose]();
+    await this.#running.disposeAsync();
+    this.#running = new AsyncDisposableStack();
     this.#wroteAtMs = undefined;
   }
 

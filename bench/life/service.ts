@@ -26,7 +26,7 @@ export interface Setup {
 export class Service implements AsyncDisposable {
   readonly dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-life-'));
   readonly instances: Syncer[] = [];
-  readonly #running = new AsyncDisposableStack();
+  #running = new AsyncDisposableStack();
   readonly #build: Build;
   readonly #log: (text: string) => void;
   #command: Program | undefined;
@@ -82,7 +82,8 @@ export class Service implements AsyncDisposable {
   }
 
   async stop(): Promise<void> {
-    await this.#running[Symbol.asyncDispose]();
+    await this.#running.disposeAsync();
+    this.#running = new AsyncDisposableStack();
   }
 
   /** Runs a command at the first instance. Throws unless it exits with 0. */
