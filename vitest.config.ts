@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import type { Reporter } from 'vitest/node';
 import { LongestFirst, recordDurations } from './test/kit/durations.ts';
-import { NO_LOCAL_SERVICES } from './test/kit/main-file.ts';
+import { NO_CLOUD, NO_LOCAL_SERVICES } from './test/kit/main-file.ts';
 import { NotRunReporter } from './test/kit/not-run.ts';
 import { requirements } from './test/kit/requirements.ts';
 import {
@@ -65,7 +65,7 @@ function project(name: ReturnType<typeof projectOf>) {
     .filter(({ tier }) => TIER === undefined || IS_NIGHTLY || tier === TIER)
     .map(({ path }) => path);
   // A developer's COLUMNS would wrap the output that tests match.
-  const env = { ...NO_LOCAL_SERVICES, COLUMNS: '' };
+  const env = { ...NO_LOCAL_SERVICES, ...NO_CLOUD, COLUMNS: '' };
   // CI runs Vitest twice, on the same modules.
   return { name, include, tags: TAGS, env, fsModuleCache: true };
 }

@@ -37,6 +37,7 @@ export async function bundle(folder, main = join(root, 'src/cli/main.ts'), plugi
     target: 'node26',
     format: 'esm',
     external: ['lmdb'],
+    alias: { '@noble/ciphers/chacha.js': './src/history/archive/format/native-chacha.ts' },
     plugins,
     define: { BUILD_COMMIT: JSON.stringify(commitOf(root)) },
     banner: { js: REQUIRE },

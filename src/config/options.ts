@@ -1,4 +1,5 @@
 import { type Option, optionOf, type ValuesOf } from './option.ts';
+import { ARCHIVE_OPTIONS } from './options/archive.ts';
 import { CHECKS_OPTIONS } from './options/checks.ts';
 import { DESTINATION_OPTIONS } from './options/destination.ts';
 import { GATEWAY_OPTIONS } from './options/gateway.ts';
@@ -20,6 +21,7 @@ const GROUPS = {
   Destination: DESTINATION_OPTIONS,
   'Mode, and the standby in replica mode': REPLICA_OPTIONS,
   'What is replicated, and how': REPLICATION_OPTIONS,
+  Archive: ARCHIVE_OPTIONS,
   'Scheduled checks': CHECKS_OPTIONS,
   Promotion: PROMOTION_OPTIONS,
   'High availability': HA_OPTIONS,
@@ -34,6 +36,7 @@ const ROWS = {
   ...DESTINATION_OPTIONS,
   ...REPLICA_OPTIONS,
   ...REPLICATION_OPTIONS,
+  ...ARCHIVE_OPTIONS,
   ...CHECKS_OPTIONS,
   ...PROMOTION_OPTIONS,
   ...HA_OPTIONS,

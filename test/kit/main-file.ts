@@ -18,6 +18,14 @@ export function servicesUnder(dir: string): Record<string, string> {
 /** Keeps the services of concurrent tests, and the developer's own, from finding each other. */
 export const NO_LOCAL_SERVICES = servicesUnder('/nonexistent');
 
+/** Keeps the AWS SDK from asking Amazon, or a cloud's metadata address. Nothing listens on this port. */
+export const NO_CLOUD = {
+  AWS_ENDPOINT_URL: 'http://127.0.0.1:1',
+  AWS_EC2_METADATA_DISABLED: 'true',
+  AWS_CONFIG_FILE: '/nonexistent',
+  AWS_SHARED_CREDENTIALS_FILE: '/nonexistent',
+};
+
 /** The developer's settings for etcdctl must not lead a command to a real cluster. */
 const NO_ETCDCTL = Object.fromEntries(
   Object.keys(process.env).flatMap(name =>
@@ -32,6 +40,7 @@ export function programEnvironment(added: NodeJS.ProcessEnv = {}): NodeJS.Proces
     NODE_EXTRA_CA_CERTS: undefined,
     ...NO_ETCDCTL,
     ...NO_LOCAL_SERVICES,
+    ...NO_CLOUD,
     ...added,
   };
 }

@@ -26,7 +26,16 @@ export function requirements(): readonly TestTagDefinition[] {
   };
   const programs = ['bash', 'zsh', 'git', 'helm', 'kubectl', 'kube-apiserver', 'prometheus'];
   return [
-    ...[...programs, 'kube-controller-manager', 'promtool', 'openssl', 'script'].map(program),
+    ...[
+      ...programs,
+      'kube-controller-manager',
+      'promtool',
+      'openssl',
+      'script',
+      'weed',
+      'rclone',
+      'age',
+    ].map(program),
     unless(findChromium() !== undefined, 'chromium', 'Chromium, on the PATH or in CHROMIUM_BIN'),
     unless(hasSystemdAnalyze(), 'systemd-analyze', 'systemd-analyze 250 or newer'),
     unless(whyNoZooKeeper(NEWEST_ZOOKEEPER) === undefined, 'zookeeper', 'a JDK and Maven'),

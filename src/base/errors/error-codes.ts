@@ -1,4 +1,5 @@
 import type { Configuration } from '../model/configuration.ts';
+import { ARCHIVE_ERRORS } from './codes/archive.ts';
 import { CONNECTION_ERRORS } from './codes/connection.ts';
 import type { ErrorDescription, ErrorSection, ErrorSubject } from './codes/description.ts';
 import { DESTINATION_ERRORS } from './codes/destination.ts';
@@ -26,6 +27,7 @@ export const ERROR_CODES = {
   ...about('connection', CONNECTION_ERRORS),
   ...about('local', LOCAL_ERRORS),
   ...about('history', HISTORY_ERRORS),
+  ...about('history', ARCHIVE_ERRORS),
   ...about('promotion', PROMOTION_ERRORS),
 };
 

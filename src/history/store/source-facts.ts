@@ -5,7 +5,7 @@ import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 
 const FORMAT = 1;
 
-const FACTS = z.object({
+export const FACTS = z.object({
   /** In seconds. */
   min_lease_ttl: NATURAL,
   /** The members' etcd versions, each with the last entry before they were seen. Oldest first. */

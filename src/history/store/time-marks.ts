@@ -199,6 +199,14 @@ export function encodeMark({ index, timeMs, isLate }: TimeMark): Buffer {
   return bytes;
 }
 
+/** Returns undefined unless all the bytes are valid marks. */
+export function decodeMarks(bytes: Buffer): TimeMark[] | undefined {
+  if (validLength(bytes) < bytes.length) return undefined;
+  return Array.from({ length: bytes.length / MARK_BYTES }, (_, i) =>
+    decodeMark(bytes, i * MARK_BYTES),
+  );
+}
+
 function decodeMark(bytes: Buffer, at: number): TimeMark {
   return {
     index: uint48At(bytes, at),

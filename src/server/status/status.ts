@@ -23,6 +23,7 @@ import type { SaveStatus } from '../../status/save-status.ts';
 import type { SkipStatus } from '../../status/skip-status.ts';
 import type { ServingSource, SourceSections, SourceStatus } from '../../status/source-status.ts';
 import type { FailbackStatus, SwitchoverStatus } from '../../status/switchover-status.ts';
+import type { ArchiveStatus } from '../../history/archive/status.ts';
 import type { HistoryStatus } from '../../history/record/status.ts';
 import type { Throughput } from './history.ts';
 import type { Overview } from './overview/types.ts';
@@ -192,6 +193,8 @@ export interface Status extends SourceSections {
   readonly ha?: HaStatus;
   /** With --history-retention. */
   readonly history?: HistoryStatus;
+  /** With --archive. */
+  readonly archive?: ArchiveStatus;
   readonly replica?: ReplicaStatus;
   readonly switchover?: SwitchoverStatus;
   /** This process's latest failback. */

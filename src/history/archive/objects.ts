@@ -1,0 +1,124 @@
+import { readUnlessLonger } from '../../base/util/read-at-most.ts';
+import { damagedObject } from './format/errors.ts';
+import { decodeHeader, MAX_HEADER_BYTES, type SliceHeader } from './format/header.ts';
+import {
+  type ArchivedBase,
+  BASES,
+  MAX_SLICE_NUMBER,
+  parseBaseName,
+  parseSliceName,
+  SLICES,
+  sliceName,
+} from './format/names.ts';
+import { MAX_SLICE_BYTES, type SealedSlice, verifySlice } from './format/slice.ts';
+import type { Store, StoredObject } from './stores/store.ts';
+
+/* Finds and reads an archive's objects. None of this needs the key. */
+
+/** A base a day would reach it after 270 years. */
+const MAX_BASES = 100_000;
+/** A short listing that reaches the end saves the last steps of a search. */
+const PAGE = 16;
+
+export interface ListedBase extends ArchivedBase, StoredObject {}
+
+export interface ListedSlice extends StoredObject {
+  readonly number: number;
+}
+
+/** Throws ARCHIVE_DAMAGED, also if the slice is missing. */
+export async function readHeader(
+  store: Store,
+  number: number,
+  signal: AbortSignal,
+): Promise<SliceHeader> {
+  return decodeHeader(number, await readObject(store, sliceName(number), signal, MAX_HEADER_BYTES));
+}
+
+/** Throws ARCHIVE_DAMAGED, also if the slice is missing. */
+export async function readSlice(
+  store: Store,
+  number: number,
+  signal: AbortSignal,
+): Promise<SealedSlice> {
+  return verifySlice(number, await readObject(store, sliceName(number), signal));
+}
+
+/** Oldest first. */
+export async function listBases(store: Store, signal: AbortSignal): Promise<ListedBase[]> {
+  const bases: ListedBase[] = [];
+  let count = 0;
+  for await (const object of store.list(BASES, signal)) {
+    count += 1;
+    if (count > MAX_BASES) throw damagedObject(BASES, `has more than ${MAX_BASES} objects`);
+    const base = parseBaseName(object.name);
+    if (base !== undefined) bases.push({ ...base, ...object });
+  }
+  return bases;
+}
+
+/** Yields the slices after `after`, in order. */
+export async function* listSlices(
+  store: Store,
+  after: number,
+  signal: AbortSignal,
+): AsyncGenerator<ListedSlice> {
+  for await (const object of store.list(SLICES, signal, { after: sliceName(after) })) {
+    const number = parseSliceName(object.name);
+    if (number !== undefined) yield { ...object, number };
+  }
+}
+
+/**
+ * Returns the slice with the highest number, if that is above `after`. A month has half a million, so
+ * this searches with short listings. Unlike a failed read, an empty listing also rules out slices
+ * beyond a hole.
+ */
+export async function findNewestSlice(
+  store: Store,
+  after: number,
+  signal: AbortSignal,
+): Promise<ListedSlice | undefined> {
+  let newest: ListedSlice | undefined;
+  // The answer is `newest`, or lies in (low, high].
+  let [low, high] = [after, MAX_SLICE_NUMBER];
+  for (let step = 0; low < high; step = 4 * step + PAGE) {
+    const from = low + Math.min(step, Math.floor((high - low) / 2));
+    const { last, isEnd } = await listPage(store, from, signal);
+    if (last === undefined) high = from;
+    else if (isEnd) return last;
+    else [newest, low] = [last, last.number];
+  }
+  return newest;
+}
+
+async function listPage(
+  store: Store,
+  afterSlice: number,
+  signal: AbortSignal,
+): Promise<{ last: ListedSlice | undefined; isEnd: boolean }> {
+  // A page may hold only foreign names.
+  for (let after = sliceName(afterSlice); ;) {
+    const page = await Array.fromAsync(store.list(SLICES, signal, { after, limit: PAGE }));
+    const slices = page.flatMap(object => {
+      const number = parseSliceName(object.name);
+      return number === undefined ? [] : { ...object, number };
+    });
+    const isEnd = page.length < PAGE;
+    if (isEnd || slices.length > 0) return { last: slices.at(-1), isEnd };
+    after = page.at(-1)?.name ?? after;
+  }
+}
+
+async function readObject(
+  store: Store,
+  name: string,
+  signal: AbortSignal,
+  maxBytes?: number,
+): Promise<Buffer> {
+  const body = await store.read(name, signal, maxBytes);
+  if (body === undefined) throw damagedObject(name, 'is missing');
+  const bytes = await readUnlessLonger(body, MAX_HEADER_BYTES + MAX_SLICE_BYTES);
+  if (bytes === undefined) throw damagedObject(name, 'is larger than any slice');
+  return bytes;
+}

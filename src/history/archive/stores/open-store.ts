@@ -1,0 +1,16 @@
+import { FolderStore } from './folder-store.ts';
+import type { Store } from './store.ts';
+
+export interface StoreOptions {
+  /** s3://BUCKET/PREFIX, or a folder. */
+  readonly url: string;
+  /** For S3's protocol at another vendor. */
+  readonly endpoint?: string | undefined;
+}
+
+/** Sends no request. The AWS SDK is loaded only for a bucket. */
+export async function openStore({ url, endpoint }: StoreOptions): Promise<Store> {
+  if (!url.startsWith('s3://')) return new FolderStore(url);
+  const { S3Store } = await import('./s3-store.ts');
+  return new S3Store(url, endpoint);
+}
