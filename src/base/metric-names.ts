@@ -207,6 +207,21 @@ export const METRICS = {
       'Revisions of the old source whose changes could not be saved; absent until it responds.',
     ),
   }),
+  ...appliesTo(APPLIES.etcdSource, {
+    etcd_syncer_archive_loss_seconds: gauge(
+      'With --archive: how many seconds of writes a restore would lose now; absent while nothing can be restored.',
+    ),
+    etcd_syncer_archive_start_timestamp_seconds: gauge(
+      'With --archive: the earliest time that can be restored.',
+    ),
+    etcd_syncer_archive_proven_timestamp_seconds: gauge(
+      'With --archive: when the latest proof passed.',
+    ),
+    etcd_syncer_archive_problem: gauge(
+      'With --archive: 1 if it is stale (`shipping`), has no recent proof (`proof`), or its private key has not been tried (`key`).',
+      'subject',
+    ),
+  }),
   ...appliesTo(APPLIES.etcdMirror, {
     etcd_syncer_auth_held: gauge(
       'Changes to users and roles that are held instead of being applied at the destination.',

@@ -316,6 +316,14 @@ export const ALERT_CASES: readonly AlertCase[] = [
     change: { [series('etcd_syncer_history_problem')]: '1x180' },
   },
   {
+    alert: 'EtcdSyncerArchiveStale',
+    change: { [series('etcd_syncer_archive_problem', 'subject="shipping"')]: '1x180' },
+  },
+  {
+    alert: 'EtcdSyncerArchiveUnproven',
+    change: { [series('etcd_syncer_archive_problem', 'subject="proof"')]: '1x180' },
+  },
+  {
     alert: 'EtcdSyncerGatewayDown',
     change: { [gatewaySeries('ready')]: '0x180', [gatewaySeries('problems')]: '1x180' },
   },

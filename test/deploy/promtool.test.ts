@@ -119,6 +119,7 @@ test('a condition is not reported twice', () => {
     destination: 'EtcdSyncerMemberAbsent',
     auth: 'EtcdSyncerNotCarriedOver',
     history: 'EtcdSyncerHistoryIncomplete',
+    archive: 'EtcdSyncerArchiveStale',
     old_source: 'EtcdSyncerOldSourceWritable',
   }).map(([name, alert]) => {
     const change = ALERT_CASES.find(each => each.alert === alert)?.change;

@@ -90,6 +90,7 @@ const CONDITIONS: Rows<ConditionName> = {
     script('history-base-damaged/mirror'),
     test('history/space.etcd.test.ts', 'the history gives way to its limit'),
   ],
+  archive: [test('server/archive-status.test.ts', 'the assessment of')],
   auth: [script('keys-wait-for-login/mirror'), script('users-unread/watch')],
   takeover: [script('instances-cut-apart/mirror-ha'), script('instances-cut-apart/replica-ha')],
   old_source: [script('old-primary-watched-by-each/mirror-ha')],

@@ -43,20 +43,33 @@ function renderPositions(status) {
   );
 }
 
-/** @param {Status} status */
-function renderRestorable({ history }) {
+/** @param {Pick<Status, 'history' | 'archive'>} status */
+export function renderRestorable({ history, archive }) {
+  const periods = archive?.periods ?? [];
+  byId('periods-panel').hidden = periods.length === 0;
+  setRows('periods', periods.map(periodRow));
   byId('restorable-panel').hidden = history === undefined;
   if (history === undefined) return;
   /** @type {[string, string][]} */
-  const rows = history.windows.map(({ from, to, from_revision }, i) => [
-    i === 0 ? 'can be restored' : 'and after a gap',
-    `${from} (revision ${exact(from_revision)}) to ${to}`,
-  ]);
+  const rows = history.windows.map(periodRow);
   if (rows.length === 0) rows.push(['can be restored', 'nothing yet']);
   rows.push(['size', `${bytes(history.bytes)} of ${bytes(history.limit_bytes)}`]);
   if (history.problem !== undefined) rows.push(['problem', history.problem]);
   if (history.warning !== undefined) rows.push(['warning', history.warning]);
   setRows('restorable', rows);
+}
+
+/**
+ * @param {{ from: string, to: string, from_revision: number, continues?: true }} period
+ * @param {number} position
+ * @returns {[string, string]}
+ */
+function periodRow({ from, to, from_revision, continues }, position) {
+  const later = continues ? 'and without a gap' : 'and after a gap';
+  return [
+    position === 0 ? 'can be restored' : later,
+    `${from} (revision ${exact(from_revision)}) to ${to}`,
+  ];
 }
 
 /** @param {Status} status */

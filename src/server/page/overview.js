@@ -41,6 +41,8 @@ export function renderOverview({ overview, summary, tasks = [] }) {
   renderAnswer('primary', summary.primary);
   renderAnswer('data', summary.standby_data);
   renderAnswer('failover', summary.failover);
+  byId('archive').hidden = summary.archive === undefined;
+  if (summary.archive) renderAnswer('archive', summary.archive);
   renderCluster('source', overview.source);
   renderCluster('destination', overview.destination);
   renderLink(overview.link);
@@ -49,7 +51,8 @@ export function renderOverview({ overview, summary, tasks = [] }) {
 /** Withdraws what the last response said about the present. */
 export function renderNoResponse() {
   byId('tasks-panel').hidden = true;
-  for (const id of ['primary', 'data']) setRichText(`${id}-detail`, 'At the last response.');
+  for (const id of ['primary', 'data', 'archive'])
+    setRichText(`${id}-detail`, 'At the last response.');
   const detail = 'etcd-syncer is not responding.';
   renderAnswer('failover', { state: 'unknown', text: 'Unknown', detail });
 }
@@ -58,7 +61,7 @@ export function renderNoResponse() {
  * @param {string} id
  * @param {import('../status/overview/types.ts').Answer} answer
  */
-function renderAnswer(id, { state, text, detail }) {
+export function renderAnswer(id, { state, text, detail }) {
   byId(id).dataset.state = state;
   setRichText(`${id}-text`, text);
   setRichText(`${id}-detail`, detail);

@@ -7,7 +7,8 @@ import { ROLES } from '../../status/ha-status.ts';
 import { OLD_SOURCE_STATES, type OldSourceStatus } from '../../status/old-source-status.ts';
 import { PHASES } from '../../status/phase.ts';
 import type { SwitchoverStatus } from '../../status/switchover-status.ts';
-import { hasLag, POSITIONS } from './figures.ts';
+import { exportArchive } from './archive.ts';
+import { configurationIn, hasLag, POSITIONS } from './figures.ts';
 import type { Status } from './status.ts';
 import { hasOutcome } from './text/failback-text.ts';
 import { activeSwitchover, SWITCHOVER_STEPS } from './text/switchover-text.ts';
@@ -40,6 +41,7 @@ function exportStatus(metrics: Metrics, current: Status): void {
   metrics.set('etcd_syncer_bootstrap_writes', current.bootstrap?.writes ?? 0);
   exportHa(metrics, current.ha);
   exportHistory(metrics, current.history);
+  exportArchive(metrics, current.archive, configurationIn(current));
   exportOldSource(metrics, current.old_source);
   const { started_at, failover_seconds } = current.rehearsal ?? {};
   metrics.set('etcd_syncer_rehearsal_timestamp_seconds', unixSeconds(started_at));

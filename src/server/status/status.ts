@@ -69,6 +69,7 @@ export const CONDITION_NAMES = [
   'auth',
   'takeover',
   'old_source',
+  'archive',
 ] as const;
 export type ConditionName = (typeof CONDITION_NAMES)[number];
 

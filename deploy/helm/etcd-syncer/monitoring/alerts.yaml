@@ -372,6 +372,8 @@ groups:
             and on (job, instance) etcd_syncer_auth_held{job="etcd-syncer"} > 0
             or etcd_syncer_condition{job="etcd-syncer",condition="history"}
             and on (job, instance) etcd_syncer_history_problem{job="etcd-syncer"} == 1
+            or etcd_syncer_condition{job="etcd-syncer",condition="archive"}
+            and on (job, instance) etcd_syncer_archive_problem{job="etcd-syncer"} == 1
           )
           unless on (job, instance) etcd_syncer_phase{job="etcd-syncer",phase=~"starting|seating|bootstrapping|catching-up|stalled|promoted"} == 1
           unless on (job, instance) etcd_syncer_condition{job="etcd-syncer",condition="old_source"}
@@ -402,6 +404,23 @@ groups:
         annotations:
           summary: The history for undo and restore is failing, or shorter than its retention
           runbook: docs/runbooks.md#etcdsyncerhistoryincomplete
+
+      - alert: EtcdSyncerArchiveStale
+        expr: etcd_syncer_archive_problem{job="etcd-syncer",subject="shipping"} == 1
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: The archive lacks the primary's recent writes
+          runbook: docs/runbooks.md#etcdsyncerarchivestale
+
+      - alert: EtcdSyncerArchiveUnproven
+        # A failed proof is repeated by itself.
+        expr: etcd_syncer_archive_problem{job="etcd-syncer",subject=~"proof|key"} == 1
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: The archive's {{ $labels.subject }} has failed or is not confirmed, so a restore may not work
+          runbook: docs/runbooks.md#etcdsyncerarchiveunproven
 
   - name: etcd-syncer-gateway
     rules:

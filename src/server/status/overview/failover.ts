@@ -18,7 +18,14 @@ import { isInVerdict } from './verdict.ts';
 type Failover = Overview['failover'];
 
 /** The answer has its own words for these, or they do not affect a failover. */
-const COVERED: readonly ConditionName[] = ['source', 'lag', 'forwarding', 'takeover', 'history'];
+const COVERED: readonly ConditionName[] = [
+  'source',
+  'lag',
+  'forwarding',
+  'takeover',
+  'history',
+  'archive',
+];
 const SEE_VERDICT = 'see the warning below';
 const DRY_RUN = '`etcd-syncer promote --accept-loss --dry-run` finds out.';
 export const FAIL_OVER =

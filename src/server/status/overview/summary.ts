@@ -1,6 +1,7 @@
 import { describeNextStep } from '../../../base/model/next-step.ts';
 import type { RestartKind } from '../../../promotion/restarts.ts';
 import { capitalize, type Verdict } from '../../../status/assessment.ts';
+import { describeArchive } from '../archive.ts';
 import { configurationIn } from '../figures.ts';
 import { situationOf } from '../situation.ts';
 import type { AssessedStatus, Status } from '../status.ts';
@@ -54,6 +55,7 @@ export function summaryOf(status: AssessedStatus): Summary {
       : primary,
     standby_data,
     failover: { ...failover, detail: omit(failover, [...listed, FAIL_OVER]) },
+    archive: status.archive && describeArchive(status.archive, configurationIn(status), Date.now()),
     verdict: { ...verdict, detail: omit(verdict, listed), ...(action && { action }) },
     background: down ? undefined : describeBackground(status),
     conditions,

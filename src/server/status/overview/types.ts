@@ -43,6 +43,8 @@ export interface Summary {
   readonly primary: Answer;
   readonly standby_data: Answer;
   readonly failover: Answer;
+  /** With --archive: what a restore from it would give. */
+  readonly archive?: Answer | undefined;
   /** Its `action` is the next step, and is absent only if there is nothing to do. */
   readonly verdict: Verdict;
   /** A sentence that may follow the next step. */

@@ -31,6 +31,9 @@ import {
   POSITIONS,
 } from '../figures.ts';
 import { describeConditions, describeVerdict } from '../overview/verdict.ts';
+import type { Answer } from '../overview/types.ts';
+import { describeArchive } from '../archive.ts';
+import { configurationIn } from '../figures.ts';
 import { describeSaves } from '../saves.ts';
 import { type AssessedStatus, type CheckStatus, configuredName, type Status } from '../status.ts';
 import { describeSnapshot } from '../verdict/verdict.ts';
@@ -97,6 +100,11 @@ export function mainRows(status: AssessedStatus): readonly Row[] {
     ['switchover', status.switchover && describeSwitchovers(status.switchover)],
     ['log', status.log_full === true ? `FULL at ${formatBytes(status.log_bytes ?? 0)}` : undefined],
     ['history', status.history && describeHistory(status.history)],
+    [
+      'archive',
+      status.archive &&
+        archiveRow(describeArchive(status.archive, configurationIn(status), Date.now())),
+    ],
     ['FALLBACK path', fallbackPaths(status).join('; ') || undefined],
     ['peer URL', isReachedBySource(status) ? undefined : NOT_REACHED],
     ['last direct write', replica?.forwards_writes ? describeDirectWrite(status) : undefined],
@@ -284,6 +292,10 @@ function describeZooKeeper(ensemble: ZooKeeperStatus): string {
   const restricted =
     closed_nodes === 0 ? '' : `; ${closed_nodes} nodes have ACLs, which are NOT replicated`;
   return `${formatCountOf(nodes, 'node')}, ${formatCountOf(sessions, 'session')}, digest matched for ${digests_equal} transactions${withoutDigest}${differs}${restricted}`;
+}
+
+function archiveRow({ text, detail }: Answer): string {
+  return `${text}. ${detail}`;
 }
 
 function describeCheck({ at, keys, differences, failed_at: failed }: CheckStatus): string {

@@ -58,6 +58,7 @@ export function formatSummary(status: AssessedStatus, terminal: Terminal = {}): 
       failover.state === 'bad' ? 'essential' : 'explanation',
       terminal,
     ),
+    ...(summary.archive ? answerParts('Archive', summary.archive, 'rest', terminal) : []),
     BLANK,
     ...verdictParts(summary, terminal),
     conditionsPart(summary, terminal),

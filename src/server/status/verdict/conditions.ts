@@ -30,6 +30,7 @@ import {
 import { confirmationStep } from '../../../status/primary-status.ts';
 import { remedyFor } from '../../../etcd/alarms.ts';
 import { checkNewest } from '../../../etcd/client/supported-releases.ts';
+import { assessArchive } from '../archive.ts';
 import {
   configurationIn,
   hasLearner,
@@ -92,8 +93,9 @@ const REPLICATING: Checks = {
   version: checkVersion,
   promotion: checkPromotionNeeds,
   history: checkHistory,
-  // Last, because one held change is routine: root's password is never copied automatically.
+  // Late, because one held change is routine: root's password is never copied automatically.
   auth: checkAuth,
+  archive: checkArchive,
 };
 const PASSIVE: Checks = {
   takeover: checkTakeover,
@@ -105,8 +107,13 @@ const REHEARSING: Checks = {
   destination: checkRehearsingStandby,
   promotion: checkPromotionNeeds,
   history: checkHistory,
+  archive: checkArchive,
 };
-const PROMOTED: Checks = { old_source: checkOldSource, promotion: checkPromotionResult };
+const PROMOTED: Checks = {
+  old_source: checkOldSource,
+  promotion: checkPromotionResult,
+  archive: checkArchive,
+};
 
 /** Returns every finding, in order of importance. The last one of each condition may be met. */
 export function findingsOf(
@@ -432,6 +439,16 @@ function checkHistory({ history }: Status): ReturnType<Check> {
   if (history.verifying) return [pending("the history's files are still being verified")];
   if (history.windows.length === 0) return [pending('the history has no snapshot yet')];
   return [met('the history has a snapshot, and no damage has been found')];
+}
+
+function checkArchive(status: Status, nowMs: number): ReturnType<Check> {
+  const { archive } = status;
+  if (archive === undefined || archive.state === 'passive') return [];
+  const findings = assessArchive(archive, configurationIn(status), nowMs);
+  if (findings.length === 0) return [met('the archive is current, and has been proven')];
+  return findings.map(({ state, evidence, code, next_step }) =>
+    state === 'pending' ? pending(evidence) : { ...unmet(evidence), code, next_step },
+  );
 }
 
 function checkAuth(status: Status): ReturnType<Check> {

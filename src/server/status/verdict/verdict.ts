@@ -22,6 +22,7 @@ import { standbyMemberName } from '../../../status/member-list.ts';
 import type { Phase } from '../../../status/phase.ts';
 import { describeBytes, describeCount } from '../../../status/phase.ts';
 import { isRehearsalOpen } from '../../../status/rehearsal-status.ts';
+import { assessArchive } from '../archive.ts';
 import { configurationIn } from '../figures.ts';
 import { describeStall } from '../progress/stall.ts';
 import type { SnapshotProgress, Status } from '../status.ts';
@@ -432,7 +433,15 @@ function assessReplicating(status: Status): Assessment {
 function applyConditions(assessment: Assessment, status: Status, nowMs: number): Assessment {
   const { despite, ...rest } = assessment;
   if (despite === undefined && rest.state !== 'good') return rest;
-  const [first, ...others] = findingsOf(status, nowMs).filter(({ state }) => state !== 'met');
+  const unmet = findingsOf(status, nowMs).filter(({ state }) => state !== 'met');
+  const [ofArchive] = status.archive
+    ? assessArchive(status.archive, configurationIn(status), nowMs)
+    : [];
+  // The other conditions are only warnings.
+  const bad = unmet.find(
+    ({ evidence }) => ofArchive?.state === 'bad' && evidence === ofArchive.evidence,
+  );
+  const [first, ...others] = bad ? [bad, ...unmet.filter(each => each !== bad)] : unmet;
   if (first === undefined) return rest;
   const more = others.map(({ evidence }) => `${capitalize(evidence)}.`);
   const detail = [rest.detail, ...more].join(' ').trim();
@@ -441,7 +450,7 @@ function applyConditions(assessment: Assessment, status: Status, nowMs: number):
   const next_step = first.next_step ?? (first.action ? undefined : rest.next_step);
   return {
     kind: `${name} ${code ?? action}`,
-    state: 'warning',
+    state: bad ? 'bad' : 'warning',
     text: `${despite ?? rest.text}, but ${evidence}`,
     detail,
     ...(action && { action }),
