@@ -4,7 +4,7 @@
 import { cpSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { digestSnapshot } from '../../src/cli/history/snapshot-digest.ts';
+import { digestSnapshot } from '../../src/check/snapshot-digest.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { fill } from '../kit/bulk.ts';
 import { EtcdCluster } from '../kit/cluster.ts';

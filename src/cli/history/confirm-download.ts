@@ -1,13 +1,13 @@
 import { errorText } from '../../base/errors/errors.ts';
 import { isVirtual } from '../../base/model/virtual-members.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
+import { digestSnapshot, type SnapshotDigest } from '../../check/snapshot-digest.ts';
 import { readKeysAt } from '../../clusters/majority/key-reads.ts';
 import { namesOf, type Tally, tally, type Vote } from '../../clusters/majority/tally.ts';
 import type { Voters } from '../../clusters/majority/voters.ts';
 import type { Download } from '../../download/intact-snapshot.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId } from '../../etcd/client/int64.ts';
-import { digestSnapshot, type SnapshotDigest } from './snapshot-digest.ts';
 
 /* Compares a download with the other members, including the past revisions that `Majority` does not read. */
 

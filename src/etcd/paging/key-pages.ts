@@ -66,7 +66,14 @@ async function* pagesUnder(prefix: ByteString, options: KeyPagesOptions): AsyncG
       bytes += key.length + value.length;
       const name = nameOf(key, kv);
       if (name === undefined) continue;
-      page.push([name, { value, lease: toBigInt(kv.lease), revision: toNumber(kv.mod_revision) }]);
+      const content = {
+        value,
+        lease: toBigInt(kv.lease),
+        revision: toNumber(kv.mod_revision),
+        createRevision: toNumber(kv.create_revision),
+        version: toNumber(kv.version),
+      };
+      page.push([name, content]);
     }
     if (page.length > 0) yield page;
     pager.advance({

@@ -5,8 +5,10 @@ import type { ByteString } from '../../base/model/bytes.ts';
 export interface KeyContent {
   readonly value: Uint8Array;
   readonly lease: bigint;
-  /** The mod_revision, if the key was read from a cluster. It is not compared. */
+  /** The mod_revision, if the key was read from a cluster. A mirror does not preserve these three. */
   readonly revision?: number;
+  readonly createRevision?: number;
+  readonly version?: number;
   /** Set in place of `value` if the result of comparing that is already known. */
   readonly hasWantedValue?: boolean;
 }

@@ -38,24 +38,38 @@ export function basesOf({ ends, bases }: Catalog, end: SliceHeader): ArchivedBas
   );
 }
 
+/** Returns the bases from which a replay can begin, as far as the proofs have found. */
+export function intactBasesOf(catalog: Catalog, end: SliceHeader): ArchivedBase[] {
+  const damaged = catalog.ends.at(-1)?.damaged ?? [];
+  return basesOf(catalog, end).filter(({ announcer, firstSlice }) =>
+    damaged.every(({ first, last, only_base }) =>
+      only_base ? first !== announcer : last < firstSlice || first > announcer,
+    ),
+  );
+}
+
+/** A timeline has one period, unless damage divides it. */
 export function periodsOf(catalog: Catalog): Period[] {
+  const holes = catalog.ends.at(-1)?.damaged?.filter(({ only_base }) => !only_base) ?? [];
   const periods: Period[] = [];
-  for (const end of catalog.ends) {
-    const [base] = basesOf(catalog, end);
-    if (base === undefined) continue;
-    const continues =
-      end.continues &&
-      base.firstSlice === end.began &&
-      periods.at(-1)?.timeline === end.timeline - 1;
-    periods.push({
-      timeline: end.timeline,
-      cluster_id: end.cluster.toString(16),
-      source: end.source,
-      from_revision: base.revision,
-      from: new Date(base.timeMs).toISOString(),
-      to: new Date(Math.max(end.time_ms, base.timeMs)).toISOString(),
-      ...(continues && { continues }),
-    });
-  }
+  // The latest period accounts for the slices up to `passed`, with the hole that ends it.
+  let [passed, isWhole] = [0, false];
+  for (const end of catalog.ends)
+    for (const base of intactBasesOf(catalog, end)) {
+      if (base.announcer <= passed) continue;
+      const hole = holes.find(({ first }) => first > base.announcer && first <= end.number);
+      const continues =
+        end.continues && isWhole && base.firstSlice === end.began && passed === end.began - 1;
+      periods.push({
+        timeline: end.timeline,
+        cluster_id: end.cluster.toString(16),
+        source: end.source,
+        from_revision: base.revision,
+        from: new Date(base.timeMs).toISOString(),
+        to: new Date(Math.max(hole?.intact_ms ?? end.time_ms, base.timeMs)).toISOString(),
+        ...(continues && { continues }),
+      });
+      [passed, isWhole] = [hole?.last ?? end.number, hole === undefined];
+    }
   return periods;
 }

@@ -18,6 +18,18 @@ const TIME = NATURAL.max(8.64e15);
 const SHA256 = z.string().regex(/^[0-9a-f]{64}$/);
 const SHORT_ID = z.string().regex(/^[0-9a-f]{16}$/);
 
+/** Slices `first` to `last` cannot be relied on, nor can the bases that they announce. */
+const DAMAGE = z.object({
+  first: NATURAL,
+  last: NATURAL,
+  /** The last moment before them. */
+  intact_ms: TIME,
+  /** Set if only the base that slice `first` announces is affected. */
+  only_base: z.literal(true).optional(),
+});
+
+export type Damage = Readonly<z.infer<typeof DAMAGE>>;
+
 const FIELDS = z.object({
   /** Counts from 1, through all timelines. */
   number: NATURAL.min(1),
@@ -48,6 +60,8 @@ const FIELDS = z.object({
   oldest: NATURAL.min(1),
   /** When the latest proof passed. */
   proven_ms: TIME.optional(),
+  /** What proofs have found, oldest first. */
+  damaged: z.array(DAMAGE).readonly().optional(),
   /** Announces a base, which is stored afterwards. `sha256` and `bytes` are the object's. */
   base: z
     .object({ name: z.string(), sha256: SHA256, bytes: NATURAL, database_bytes: NATURAL })
@@ -78,8 +92,9 @@ export function encodeHeader(fields: HeaderFields, body: Buffer): Buffer {
 /** Equal fields give equal text, in whatever order they were set. */
 export function fieldsText(fields: HeaderFields): string {
   const names = Object.keys(FIELDS.shape) as (keyof HeaderFields)[];
-  const { base } = fields;
-  const sorted = { ...fields, base: base && Object.fromEntries(Object.entries(base).sort()) };
+  const sort = (record: object): object => Object.fromEntries(Object.entries(record).sort());
+  const { base, damaged } = fields;
+  const sorted = { ...fields, base: base && sort(base), damaged: damaged?.map(sort) };
   return JSON.stringify(Object.fromEntries(names.map(name => [name, sorted[name]])), hexIds);
 }
 

@@ -1,10 +1,10 @@
-import type { ByteString } from '../../base/model/bytes.ts';
-import { successor } from '../../base/model/ranges.ts';
-import { digestOf, type KeyRead } from '../../clusters/majority/key-reads.ts';
-import { crc32c } from '../../etcd/wal/wal-file.ts';
-import { decodeRow } from '../../storage/snapshot/rows.ts';
-import { BucketName } from '../../storage/snapshot/schema.ts';
-import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
+import type { ByteString } from '../base/model/bytes.ts';
+import { successor } from '../base/model/ranges.ts';
+import { digestOf, type KeyRead } from '../clusters/majority/key-reads.ts';
+import { crc32c } from '../etcd/wal/wal-file.ts';
+import { decodeRow } from '../storage/snapshot/rows.ts';
+import { BucketName } from '../storage/snapshot/schema.ts';
+import { SnapshotFile } from '../storage/snapshot/snapshot-file.ts';
 
 /** What a member must answer if it has the same keys and past revisions as a snapshot. */
 export interface SnapshotDigest {
@@ -29,12 +29,12 @@ export async function digestSnapshot(file: string, signal: AbortSignal): Promise
     signal.throwIfAborted();
     for (let i = 0; i < leaf.count; i += 1) {
       const row = decodeRow(file, leaf, i);
-      if (row === undefined) continue;
-      const { key, record } = row;
-      if (row.revision > compactRevision || (record && !changed.has(key))) {
+      // etcd also hashes the empty row that --bump-revision has added.
+      if (!row || row.revision > compactRevision || (row.record && !changed.has(row.key))) {
         hash = crc32c(crc32c(hash, leaf.key(i)), leaf.value(i));
         continue;
       }
+      const { key, record } = row;
       // A compaction can lose a key of its own revision, and reading that key crashes the member.
       const mayBeLost = row.revision === compactRevision && finishedCompactRevision < row.revision;
       if (record === undefined || mayBeLost) replaced.delete(key);
