@@ -25,6 +25,7 @@ import { forgetLastError, lastErrorFile } from '../storage/data-dir/last-error.t
 import { RunningTime } from '../storage/data-dir/running-time.ts';
 import { CATCH_UP_RETENTION_MS, Saves } from '../storage/saves/saves.ts';
 import { httpOptionsOf } from './admin-client.ts';
+import type { Companion, CreateCompanion, PairFacts } from './companion.ts';
 import { ActiveAnswer } from './forward/active-answer.ts';
 import { Forwarder } from './forward/forwarder.ts';
 import { healthRoutes } from './http/health-routes.ts';
@@ -78,6 +79,7 @@ const REFRESH_MS = 3_000;
 export class Server<M extends Mode = Mode> {
   readonly mode: M;
   readonly #context: ModeContext;
+  readonly #companion: Companion | undefined;
   readonly #http: HttpServer;
   readonly #operationEndpoints: readonly Endpoint[];
   readonly #forwarder: Forwarder;
@@ -107,6 +109,7 @@ export class Server<M extends Mode = Mode> {
     { config, environment, logger }: Context,
     createMode: (context: ModeContext) => M,
     host: 'service' | 'command' = 'service',
+    createCompanion?: CreateCompanion,
   ) {
     const metrics = new Metrics(configurationOf(config));
     const errors = new ErrorLog(
@@ -149,7 +152,9 @@ export class Server<M extends Mode = Mode> {
       signal,
     };
     this.mode = createMode(this.#context);
-    this.#operationEndpoints = operationEndpoints(this.mode.operations, this.#context);
+    this.#companion = createCompanion?.(this.#context, this.mode, () => this.#pairFacts());
+    const { operations } = this.#companion ?? this.mode;
+    this.#operationEndpoints = operationEndpoints(operations, this.#context);
     this.#forwarder = new Forwarder(this.#context, this.mode);
     this.#activeAnswer = new ActiveAnswer(this.#context, this.mode);
 
@@ -238,6 +243,7 @@ export class Server<M extends Mode = Mode> {
       await using _clients = await this.#clients.start();
       await using _activeAnswer = this.#activeAnswer.start();
       await using _history = history?.start();
+      await using _companion = this.#companion?.start();
       // A promotion ends a passive instance, through which `promote` may be following it.
       await this.#runMode().finally(() => this.#forwarder.idle(signal));
     } catch (error) {
@@ -329,6 +335,7 @@ export class Server<M extends Mode = Mode> {
     const dns = resolver.problems;
     const tasks = runningTasks();
     const history = this.#context.history?.status;
+    const archive = this.#companion?.status;
     const { mismatch } = this.#endpoints;
     const { isKubernetes, rejection } = this.#clients.clients;
     const situation = pairSituationOf(facts, this.mode.reversals);
@@ -338,6 +345,7 @@ export class Server<M extends Mode = Mode> {
       ...(dns.length > 0 && { dns }),
       ...(tasks.length > 0 && { tasks }),
       ...(history && { history }),
+      ...(archive && { archive }),
       ...(promotion && {
         promotion: afterConfirmation(this.#describe(promotion, facts), primary_record),
       }),
@@ -397,6 +405,13 @@ export class Server<M extends Mode = Mode> {
       replicated_at: timeOf(this.#replicated.sample(facts, nowMs)),
       caught_up_at: timeOf(this.#caughtUp.of(facts, nowMs)),
     };
+  }
+
+  #pairFacts(): PairFacts {
+    const facts = this.#facts();
+    const situation = pairSituationOf(facts, this.mode.reversals);
+    const named = this.#primary.namedIn(situation);
+    return { ...situation, ha: facts.ha, history: this.#context.history?.status, named };
   }
 
   /** The one timer that drives the polls of an outage, the history and the log. */

@@ -12,7 +12,7 @@ import {
 import { raiseHighestEpoch, readHighestEpoch } from '../../../clusters/primary/highest-epoch.ts';
 import type { OpenDestination, PairAccess } from '../../../clusters/primary/pair-access.ts';
 import { PairPoller } from '../../../clusters/primary/pair-poller.ts';
-import type { PrimaryRecord, Roles } from '../../../clusters/primary/record.ts';
+import { type PrimaryRecord, RETURNED, type Roles } from '../../../clusters/primary/record.ts';
 import {
   findProblem,
   hasLost,
@@ -66,6 +66,13 @@ export class PrimaryWatch {
 
   statusIn({ stage }: PairSituation): PrimaryStatus | undefined {
     return stage === this.#stage ? this.#status : undefined;
+  }
+
+  /** Returns the winner, if it is the cluster that the service takes for the primary, or that the operator has returned to. */
+  namedIn(situation: PairSituation): NamedPrimary | undefined {
+    const { cluster_id, problem } = this.statusIn(situation) ?? {};
+    const fits = this.#remembered?.primary === situation.primary || problem === RETURNED;
+    return cluster_id !== undefined && fits ? this.#remembered : undefined;
   }
 
   /** After a promotion, false until the records have been read with the old primary in its present state. */
