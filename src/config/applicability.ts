@@ -1,7 +1,8 @@
 import { isAbsolute } from 'node:path';
 import { SyncerError } from '../base/errors/errors.ts';
+import { findArchiveProblem } from './archive-rules.ts';
 import type { Setting } from './config-file.ts';
-import { configurationOf, flagsOf } from './configuration.ts';
+import { type ConfigurationChoice, configurationOf, flagsOf } from './configuration.ts';
 import type { LoadedConfig } from './load.ts';
 import { describeNeed } from './option.ts';
 import { NO_FENCE } from './options/promotion.ts';
@@ -21,7 +22,7 @@ export interface Mismatch {
   readonly text: string;
 }
 
-export function appliesIn(name: OptionName, config: Pick<Config, 'source' | 'mode'>): boolean {
+export function appliesIn(name: OptionName, config: ConfigurationChoice): boolean {
   return OPTIONS[name].appliesTo.includes(configurationOf(config));
 }
 
@@ -53,13 +54,13 @@ export function mismatchOf(setting: Setting, config: Config): Mismatch | undefin
   return { isRefused: false, text: `${subject} has no effect without ${describeNeed(needs)}` };
 }
 
-/** Throws CONFIG_INVALID if the option table refuses any of the settings in this configuration. */
+/** Throws CONFIG_INVALID if the option table or the archive's rules refuse any of the settings. */
 export function refuseUnsafeOptions({ config, settings }: LoadedConfig): void {
   const refusals = settings
     .flatMap(setting => mismatchOf(setting, config) ?? [])
     .filter(({ isRefused }) => isRefused);
-  if (refusals.length === 0) return;
-  throw new SyncerError('CONFIG_INVALID', refusals.map(({ text }) => text).join('. '));
+  const problem = refusals.map(({ text }) => text).join('. ') || findArchiveProblem(config);
+  if (problem !== undefined) throw new SyncerError('CONFIG_INVALID', problem);
 }
 
 function isSet(value: unknown): boolean {

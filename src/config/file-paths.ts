@@ -13,7 +13,7 @@ const NOT_RELATIVE = /^[/~]|\$/;
 /** Throws CONFIG_INVALID if the path could mean two data directories. */
 export function locatePath(option: Option, setting: RawSetting, configFile: string): RawSetting {
   const { value: path, from } = setting;
-  if (!isPath(option) || typeof path !== 'string' || NOT_RELATIVE.test(path)) return setting;
+  if (!isPath(option, path) || typeof path !== 'string' || NOT_RELATIVE.test(path)) return setting;
   const beside = resolve(dirname(configFile), path);
   if (option.placeholder === '<file>')
     return !existsSync(path) && existsSync(beside) ? { ...setting, value: beside } : setting;

@@ -2,6 +2,7 @@ import { SyncerError } from '../base/errors/errors.ts';
 import { readSecretFile } from '../base/secret-file.ts';
 import type { TlsFiles } from '../base/tls/tls-files.ts';
 import { findAmbiguity } from './ambiguity.ts';
+import { ARCHIVED_HISTORY_RETENTION } from './archive-rules.ts';
 import { type RawSetting, readConfigFile, type Setting } from './config-file.ts';
 import { locatePath } from './file-paths.ts';
 import type { Option } from './option.ts';
@@ -85,6 +86,8 @@ export function loadSettings(flags: GivenFlags, environment: NodeJS.ProcessEnv):
     const option = OPTIONS[name];
     let given = findRawSetting(name, option, flags, environment, file);
     if (given.origin === 'file') given = locatePath(option, given, String(found));
+    if (name === 'historyRetention' && given.origin === 'default' && load('archive') !== undefined)
+      given = { ...given, value: ARCHIVED_HISTORY_RETENTION };
     if (isZooKeeperFlag(option.flag) && load('source') === 'zookeeper') {
       given = normalizeZooKeeperEndpoints(option.flag, given, {
         prefix: load('prefix'),

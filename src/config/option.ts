@@ -144,8 +144,13 @@ export type ValuesOf<Table extends OptionTable> = {
   readonly [Name in keyof Table]: z.output<Table[Name]['schema']>;
 };
 
-export function isPath({ placeholder }: Option): boolean {
-  return placeholder === '<file>' || placeholder === '<dir>';
+export function isPath(option: Option, value: unknown): boolean {
+  return option.placeholder === '<file>' || isFolder(option, value);
+}
+
+/** The value of --archive is a folder unless it is a URL. */
+export function isFolder({ flag, placeholder }: Option, value: unknown): boolean {
+  return placeholder === '<dir>' || (flag === 'archive' && !/^\w+:\/\//.test(String(value)));
 }
 
 /** Returns a value that may be shown or stored: a login's name, and no URL with a password. */

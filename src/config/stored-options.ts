@@ -22,7 +22,7 @@ export function storedOptionsText(settings: readonly Setting[]): string {
     .filter(({ name }) => !NOT_STORED.includes(name))
     .map(({ option, given }) => [
       option.flag,
-      isPath(option) ? resolve(String(given)) : withoutSecret(option, given),
+      isPath(option, given) ? resolve(String(given)) : withoutSecret(option, given),
     ]);
   const options = stringify(Object.fromEntries(entries), { lineWidth: 0 });
   return `# ${DERIVED_FILE_COMMENTS.storedOptions}\n${options}`;
@@ -45,7 +45,7 @@ export function serviceFlagsOf(
 ): Config['serviceFlags'] {
   const dataDir = config.dataDir.path;
   const isInFile = ({ option, origin, given }: Setting): boolean =>
-    origin === 'file' && (!isPath(option) || isAbsolute(String(given)));
+    origin === 'file' && (!isPath(option, given) || isAbsolute(String(given)));
   const isCovered = (setting: Setting): boolean =>
     setting.origin === 'default' ||
     isInFile(setting) ||

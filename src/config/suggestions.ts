@@ -89,7 +89,7 @@ function flagsFor(command: Command, flags: GivenFlags, quote: (text: string) => 
     if (name in PROMOTION_OPTIONS) return [];
     if (value === true) return [`--${option.flag}`];
     const text = String(value);
-    return [`--${option.flag}=${quote(isPath(option) ? resolve(text) : text)}`];
+    return [`--${option.flag}=${quote(isPath(option, text) ? resolve(text) : text)}`];
   });
 }
 

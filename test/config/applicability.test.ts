@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Configuration } from '../../src/base/model/configuration.ts';
 import { refuseUnsafeOptions } from '../../src/config/applicability.ts';
+import { isArchiveOnly } from '../../src/config/configuration.ts';
 import { type GivenFlags, loadConfig, loadSettings } from '../../src/config/load.ts';
 import { OPTIONS } from '../../src/config/options.ts';
 import { reportSettings } from '../../src/config/report.ts';
@@ -10,7 +11,10 @@ import { requireMirrorOptions, requireReplicaOptions } from '../../src/config/re
 import { configWarnings } from '../../src/config/warnings.ts';
 
 const MIRROR = { sourceEndpoints: 'a:2379', destEndpoints: 'b:2379' };
+const ARCHIVE = { sourceEndpoints: 'a:2379', archive: 's3://backups/prod' };
 const BASE: Readonly<Record<Configuration, GivenFlags>> = {
+  archive: ARCHIVE,
+  'archive-watch': { ...ARCHIVE, source: 'watch' },
   raft: MIRROR,
   watch: { ...MIRROR, source: 'watch' },
   zookeeper: { ...MIRROR, source: 'zookeeper' },
@@ -26,7 +30,8 @@ const BASE: Readonly<Record<Configuration, GivenFlags>> = {
 function warningsOf(configuration: Configuration, flags: GivenFlags, environment = {}): string[] {
   const loaded = loadSettings({ ...BASE[configuration], ...flags }, environment);
   refuseUnsafeOptions(loaded);
-  (configuration === 'replica' ? requireReplicaOptions : requireMirrorOptions)(loaded.config);
+  if (!isArchiveOnly(loaded.config))
+    (configuration === 'replica' ? requireReplicaOptions : requireMirrorOptions)(loaded.config);
   return configWarnings(loaded, environment).map(({ text }) => text);
 }
 
@@ -54,6 +59,9 @@ test('each row of the option table is consistent', () => {
 
 test.each<[Configuration, GivenFlags, string]>([
   ['raft', { standbyPeers: 'http://b:2380' }, '--standby-peers has no effect with --source=raft'],
+  ['archive', { leaseGrace: '5' }, '--lease-grace has no effect with --archive and no standby'],
+  ['archive', { checkInterval: '1h' }, '--check-interval has no effect with --archive'],
+  ['archive-watch', { join: true }, '--join has no effect with --source=watch, --archive'],
   ['raft', { sourceName: 'x' }, '--source-name has no effect with'],
   ['raft', { instanceName: 'x' }, '--instance-name has no effect without --ha'],
   ['raft', { checkSample: '10' }, '--check-sample has no effect without --check-interval'],
@@ -85,6 +93,11 @@ test.each<[Configuration, GivenFlags]>([
 });
 
 test.each<[Configuration, GivenFlags, string]>([
+  ['archive', { ha: true }, '--ha'],
+  ['archive-watch', { mode: 'mirror' }, '--mode'],
+  ['archive', { prefix: 'a/' }, '--archive'],
+  ['raft', { ...ARCHIVE, excludePrefix: 'a/' }, '--archive'],
+  ['zookeeper', ARCHIVE, '--archive'],
   ['raft', { forwardWrites: true }, '--forward-writes'],
   ['watch', { forwardWrites: true }, '--forward-writes'],
   ['zookeeper', { forwardWrites: true }, '--forward-writes'],

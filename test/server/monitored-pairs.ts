@@ -1,4 +1,4 @@
-import type { Configuration } from '../../src/base/model/configuration.ts';
+import type { PairConfiguration } from '../../src/base/model/configuration.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster, EtcdMember } from '../kit/cluster.ts';
 import { Pair } from '../kit/pair.ts';
@@ -21,7 +21,7 @@ export interface MonitoredPair extends AsyncDisposable {
 }
 
 /** Starts the servers. An etcd source has one lease, and the local log is full at 1 MiB. */
-export async function startPair(configuration: Configuration): Promise<MonitoredPair> {
+export async function startPair(configuration: PairConfiguration): Promise<MonitoredPair> {
   if (configuration === 'zookeeper') {
     const pair = await RegistryPair.start({ tickTime: 500 });
     return {

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { METRICS } from '../../src/base/metric-names.ts';
-import { CONFIGURATIONS, type Configuration } from '../../src/base/model/configuration.ts';
+import { APPLIES, type PairConfiguration } from '../../src/base/model/configuration.ts';
 import { formatStatus } from '../../src/server/status/text/status-text.ts';
 import { expectAlerts, parseScrape, type Scrape } from '../deploy/scrape-alerts.ts';
 import { atNight } from '../kit/nightly.ts';
@@ -33,14 +33,14 @@ interface State {
   /** Moves the pair from the previous state to this one. */
   readonly enter: (pair: MonitoredPair) => Promise<void>;
   /** Returns undefined if the state does not exist in that configuration. */
-  readonly expected: (configuration: Configuration) => Expected | undefined;
+  readonly expected: (configuration: PairConfiguration) => Expected | undefined;
 }
 
 /**
  * What must not appear in any state: figures that do not apply, and words for components that the
  * configuration lacks.
  */
-const ABSENT: Readonly<Record<Configuration, { figures: readonly string[]; words: RegExp }>> = {
+const ABSENT: Readonly<Record<PairConfiguration, { figures: readonly string[]; words: RegExp }>> = {
   raft: { figures: [], words: /ZooKeeper|--standby/ },
   watch: { figures: [], words: /peer URL|peer cert|--source-peers|msgapp|seat|learner|ZooKeeper/ },
   zookeeper: {
@@ -61,7 +61,7 @@ const ABSENT: Readonly<Record<Configuration, { figures: readonly string[]; words
 };
 
 /** The advice explains how to check the source, then how to fail over. */
-const DEAD_SOURCE_ADVICE: Readonly<Record<Configuration, RegExp>> = {
+const DEAD_SOURCE_ADVICE: Readonly<Record<PairConfiguration, RegExp>> = {
   raft: /endpoint status.*promote --accept-loss --dry-run/,
   watch: /--endpoints=\S*127\.0\.0\.1\S* endpoint health.*promote --accept-loss --dry-run/,
   zookeeper: /echo srvr.*promote --accept-loss --dry-run/,
@@ -204,7 +204,7 @@ const STATES: readonly State[] = [
 
 async function expectOutputs(
   { syncer }: MonitoredPair,
-  configuration: Configuration,
+  configuration: PairConfiguration,
   expected: Expected,
 ): Promise<Scrape> {
   const status = await syncer.status();
@@ -238,7 +238,7 @@ async function expectOutputs(
 }
 
 /** Takes a pair through every state that applies to it, and returns each state's scrape. */
-async function visitStates(configuration: Configuration) {
+async function visitStates(configuration: PairConfiguration) {
   await using pair = await startPair(configuration);
   const visited = [];
   for (const state of STATES) {
@@ -255,7 +255,7 @@ async function visitStates(configuration: Configuration) {
   return visited;
 }
 
-for (const configuration of atNight('variant', CONFIGURATIONS) ?? (['raft', 'replica'] as const)) {
+for (const configuration of atNight('variant', APPLIES.pair) ?? (['raft', 'replica'] as const)) {
   const tags = configuration === 'zookeeper' ? ['zookeeper'] : [];
   let visit: ReturnType<typeof visitStates> | undefined;
   const visitOnce = () => (visit ??= visitStates(configuration));

@@ -1,4 +1,4 @@
-import { APPLIES, type Configuration } from '../model/configuration.ts';
+import { APPLIES, type Configuration, pairLike } from '../model/configuration.ts';
 import type { ErrorDescription } from './codes/description.ts';
 
 /* The wording that `explain` and the reference page share. */
@@ -7,9 +7,10 @@ import type { ErrorDescription } from './codes/description.ts';
  * Returns the text that follows "What to do:". If the advice depends on the configuration, this is a
  * list in which every variant is labelled, including the default one.
  */
-export function describeActions({ action, actionIn, appliesTo }: ErrorDescription): string {
+export function describeActions(description: ErrorDescription): string {
+  const { action, actionIn, appliesTo } = description;
   if (actionIn === undefined) return ` ${action}`;
-  const adviceIn = (configuration: Configuration): string => actionIn[configuration] ?? action;
+  const adviceIn = (configuration: Configuration): string => adviceFor(description, configuration);
   const variants = [...new Set(appliesTo.map(adviceIn))].map(advice => {
     const configurations = appliesTo.filter(each => adviceIn(each) === advice);
     return `\n  - ${configurationLabel(configurations)}: ${advice}`;
@@ -17,7 +18,25 @@ export function describeActions({ action, actionIn, appliesTo }: ErrorDescriptio
   return variants.join('');
 }
 
+/** A service without a standby takes the advice for its source, unless it has its own. */
+export function adviceFor(
+  { action, actionIn = {} }: ErrorDescription,
+  configuration: Configuration,
+): string {
+  const shared = configuration === 'archive-watch' ? actionIn.archive : undefined;
+  return actionIn[configuration] ?? shared ?? actionIn[pairLike(configuration)] ?? action;
+}
+
 function configurationLabel(configurations: readonly Configuration[]): string {
+  const pairs = APPLIES.pair.filter(each => configurations.includes(each));
+  const archives = APPLIES.archiveOnly.filter(each => configurations.includes(each));
+  const [only] = archives.length === 1 ? archives : [];
+  const archive = `an archive alone${only ? ` and --source=${pairLike(only)}` : ''}`;
+  if (pairs.length === 0) return `With ${archive}`;
+  return archives.length === 0 ? pairLabel(pairs) : `${pairLabel(pairs)}, or with ${archive}`;
+}
+
+function pairLabel(configurations: readonly Configuration[]): string {
   const sources = APPLIES.mirror.filter(each => configurations.includes(each));
   const flags = sources.map(source => `--source=${source}`).join(' or ');
   const mirror =

@@ -11,6 +11,7 @@ import { REPLICA_ERRORS } from './codes/replica.ts';
 import { REQUEST_ERRORS } from './codes/request.ts';
 import { SOURCE_ERRORS } from './codes/source.ts';
 import { ZOOKEEPER_ERRORS } from './codes/zookeeper.ts';
+import { adviceFor } from './error-advice.ts';
 
 /**
  * The catalogue of every error that an operator can see. `docs/reference/generated/errors.md` and `etcd-syncer explain`
@@ -42,8 +43,7 @@ export function isErrorCode(code: unknown): code is ErrorCode {
 }
 
 export function actionOf(code: ErrorCode, configuration: Configuration): string {
-  const { action, actionIn } = ERROR_CODES[code];
-  return actionIn?.[configuration] ?? action;
+  return adviceFor(ERROR_CODES[code], configuration);
 }
 
 /** True if the error may be transient, so that the operation should be retried. */

@@ -23,7 +23,7 @@ const CLUSTER_FLAGS = 'from-cluster endpoints cacert cert source-pki source-user
  */
 const COMMON_FLAGS: Readonly<Record<string, string>> = {
   init: 'source-endpoints dest-endpoints out source-pki dest-pki issue-certificates renew source-user source-password-file dest-user dest-password-file mode',
-  run: 'source source-endpoints join listen-peer-urls initial-advertise-peer-urls dest-endpoints mode prefix history-retention ha http-listen',
+  run: 'source source-endpoints join listen-peer-urls initial-advertise-peer-urls dest-endpoints mode prefix history-retention archive archive-recipient ha http-listen',
   gateway: 'source-endpoints dest-endpoints listen-addr metrics-addr max-connections',
   preflight: 'source source-endpoints dest-endpoints mode standby-only json',
   bootstrap: 'snapshot from-source standby-out dry-run json source-endpoints dest-endpoints',
@@ -129,9 +129,10 @@ function dependsOnConfiguration(command: Command): boolean {
 }
 
 export function choiceOf(commander: Commander): Choice {
-  const { source, mode, config: file } = commander.opts();
+  const { source, mode, archive, destEndpoints, config: file } = commander.opts();
   try {
-    const { config } = loadSettings({ source, mode, config: file }, process.env);
+    const flags = { source, mode, archive, destEndpoints, config: file };
+    const { config } = loadSettings(flags, process.env);
     return { configuration: configurationOf(config) };
   } catch (error) {
     if (!(error instanceof SyncerError)) throw error;

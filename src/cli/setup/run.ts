@@ -27,6 +27,10 @@ const EXAMPLES: Readonly<Record<Configuration, string>> = {
     --dest-endpoints=10.1.0.1:2379 --data-dir=/var/lib/etcd-syncer`,
   replica: `--mode=replica --join --source-endpoints=10.0.0.1:2379 --dest-endpoints=10.1.0.1:2379 \\
     --data-dir=/var/lib/etcd-syncer --listen-peer-urls=http://10.1.0.4:2390`,
+  archive: `--join --source-endpoints=10.0.0.1:2379 --data-dir=/var/lib/etcd-syncer \\
+    --listen-peer-urls=http://10.0.0.4:2390 --archive=s3://backups/prod --archive-recipient=age1...`,
+  'archive-watch': `--source=watch --source-endpoints=10.0.0.1:2379 --data-dir=/var/lib/etcd-syncer \\
+    --archive=s3://backups/prod --archive-recipient=age1...`,
 };
 
 function examplesFor(configuration: Configuration): string {

@@ -11,7 +11,7 @@ export const CHECKS_OPTIONS = {
     plausibleSeconds: { min: 60, unit: 'm' },
     help: 'how often to compare the standby with the primary, by reading their keys at a limited rate; needs --source-endpoints; 0 = never',
     commands: ['run'],
-    appliesTo: APPLIES.etcdSource,
+    appliesTo: APPLIES.etcdPair,
     refusedIn: {
       zookeeper:
         'scheduled checks need an etcd source; compare a ZooKeeper source with `etcd-syncer check`',
@@ -23,7 +23,7 @@ export const CHECKS_OPTIONS = {
     placeholder: '<n>',
     help: 'maximum keys per second that a scheduled check reads from each cluster; 0 = no limit',
     commands: ['run'],
-    appliesTo: APPLIES.etcdSource,
+    appliesTo: APPLIES.etcdPair,
     needs: { option: 'checkInterval' },
   },
   checkMaxLoad: {
@@ -32,7 +32,7 @@ export const CHECKS_OPTIONS = {
     placeholder: '<percent>',
     help: 'maximum percentage of time that a scheduled check spends reading each cluster; slower responses lead to longer pauses',
     commands: ['run'],
-    appliesTo: APPLIES.etcdSource,
+    appliesTo: APPLIES.etcdPair,
     needs: { option: 'checkInterval' },
   },
   checkMaxLag: {

@@ -11,24 +11,24 @@ export const DESTINATION_OPTIONS = {
     placeholder: '<urls>',
     help: 'client URLs of the destination',
     commands: COMMANDS_USING.destinationClient,
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
   destCacert: {
     ...file("CA bundle that verifies the destination's server certificates"),
     commands: COMMANDS_USING.destinationClient,
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
     needs: { option: 'destEndpoints' },
   },
   destCert: {
     ...file('client certificate for the destination'),
     commands: COMMANDS_USING.destinationClient,
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
     needs: { option: 'destEndpoints' },
   },
   destKey: {
     ...secretFile('private key for --dest-cert'),
     commands: COMMANDS_USING.destinationClient,
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
     needs: { option: 'destEndpoints' },
   },
   destUser: {
@@ -37,13 +37,13 @@ export const DESTINATION_OPTIONS = {
     secret: 'login',
     help: 'user at the destination; set its password with --dest-password-file, the environment, or `name:password` (visible in the process list)',
     commands: COMMANDS_USING.destinationClient,
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
     needs: { option: 'destEndpoints' },
   },
   destPasswordFile: {
     ...secretFile('file with the password of --dest-user (or set ETCD_SYNCER_DEST_PASSWORD)'),
     commands: COMMANDS_USING.destinationClient,
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
     needs: { option: 'destUser' },
   },
   onNonempty: {
@@ -67,7 +67,7 @@ export const DESTINATION_OPTIONS = {
     placeholder: '<prefix>',
     help: 'prefix under which the replication checkpoint is stored at the standby; keys under it are never replicated',
     commands: COMMANDS_USING.destinationClient,
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
   destIsClone: {
     schema: flag,

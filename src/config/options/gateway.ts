@@ -10,14 +10,14 @@ export const GATEWAY_OPTIONS = {
     placeholder: '<host:port>',
     help: "address on which the gateway listens for etcd's clients",
     commands: ['gateway'],
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
   metricsAddr: {
     schema: listenAddress.optional(),
     placeholder: '<host:port>',
     help: "address for the gateway's /livez, /readyz, /metrics and /status, in plain HTTP (default: none)",
     commands: ['gateway'],
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
   maxConnections: {
     schema: count,
@@ -25,6 +25,6 @@ export const GATEWAY_OPTIONS = {
     placeholder: '<n>',
     help: 'number of client connections beyond which the gateway rejects new ones',
     commands: ['gateway'],
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
 } as const satisfies OptionTable;

@@ -2,6 +2,8 @@ import { APPLIES } from '../../base/model/configuration.ts';
 import type { OptionTable, ValuesOf } from '../option.ts';
 import { flag, httpUrl, text, timer, wholeSeconds } from '../values.ts';
 
+const ONE_WRITER = 'the instances elect the active one at the standby, so run a single service';
+
 /**
  * Options for running several etcd-syncer processes ("instances"), of which one is active and
  * replicates.
@@ -12,14 +14,15 @@ export const HA_OPTIONS = {
     default: false,
     help: 'run as one of several instances, one active and the others passive; needs --source-endpoints, and --join with --source=raft',
     commands: ['run', 'promote'],
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
+    refusedIn: { archive: ONE_WRITER, 'archive-watch': ONE_WRITER },
   },
   instanceName: {
     schema: text.optional(),
     placeholder: '<name>',
     help: 'name of this instance with --ha (default: the host name)',
     commands: ['run', 'promote'],
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
     needs: { option: 'ha' },
   },
   instanceUrl: {
@@ -27,7 +30,7 @@ export const HA_OPTIONS = {
     placeholder: '<url>',
     help: "URL at which other instances reach this instance's HTTP port with --ha (default: --http-listen)",
     commands: ['run', 'promote'],
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
     needs: { option: 'ha' },
   },
   haLeaseTtl: {

@@ -38,7 +38,7 @@ export const PROGRAM_OPTIONS = {
     default: false,
     help: 'if the standby is already promoted, finish any remaining promotion steps and watch the old primary instead of exiting with an error',
     commands: ['run'],
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
   config: {
     ...file('YAML file of up to 1 MiB whose keys are the flag names'),

@@ -29,7 +29,7 @@ const margin = z.coerce
   .toLowerCase()
   .regex(/^(true|false|\d{1,15})$/, 'must be a whole number, true or false')
   .transform(value => (value === 'false' ? false : value === 'true' ? 0 : Number(value)));
-const COMMON = { commands: ['run', 'promote'], appliesTo: APPLIES.always } as const;
+const COMMON = { commands: ['run', 'promote'], appliesTo: APPLIES.pair } as const;
 const SECONDS = { ...COMMON, schema: seconds.optional(), placeholder: '<seconds>' } as const;
 const SWITCH = { ...COMMON, schema: flag, default: false } as const;
 
@@ -87,7 +87,7 @@ export const PROMOTION_OPTIONS = {
     schema: program,
     placeholder: '<program>',
     help: 'takes the place of a stored --fence-command while a switchover or failback has made the destination the primary',
-    appliesTo: APPLIES.etcdSource,
+    appliesTo: APPLIES.etcdPair,
   },
   fenceTimeout: {
     ...SECONDS,

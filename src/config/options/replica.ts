@@ -2,6 +2,7 @@ import { APPLIES } from '../../base/model/configuration.ts';
 import { COMMANDS_USING, file, type OptionTable, secretFile, type ValuesOf } from '../option.ts';
 import { flag, list, peerUrl, portRange, word } from '../values.ts';
 
+const NO_STANDBY = 'add --dest-endpoints for a standby, or omit --mode for an archive alone';
 const NOT_FORWARDED =
   'writes at the standby would succeed there and never reach the primary; only --mode=replica forwards them';
 
@@ -16,7 +17,8 @@ export const REPLICA_OPTIONS = {
     placeholder: '<mode>',
     help: 'mirror writes to any cluster through its client API; replica acts as the raft leader of a new, empty cluster, which then has the same revisions as the primary',
     commands: COMMANDS_USING.destinationClient,
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
+    refusedIn: { archive: NO_STANDBY, 'archive-watch': NO_STANDBY },
   },
   virtualMemberPorts: {
     schema: portRange.optional(),
@@ -54,19 +56,19 @@ export const REPLICA_OPTIONS = {
       "CA bundle that verifies the standby's members on inbound and outbound peer connections, in mirror mode after a failback (default: --peer-trusted-ca-file)",
     ),
     commands: COMMANDS_USING.standby,
-    appliesTo: APPLIES.learner,
+    appliesTo: APPLIES.learnerPair,
   },
   standbyPeerCertFile: {
     ...file(
       'certificate for inbound and outbound peer connections with the standby (default: --peer-cert-file)',
     ),
     commands: COMMANDS_USING.standby,
-    appliesTo: APPLIES.learner,
+    appliesTo: APPLIES.learnerPair,
   },
   standbyPeerKeyFile: {
     ...secretFile('private key for --standby-peer-cert-file'),
     commands: COMMANDS_USING.standby,
-    appliesTo: APPLIES.learner,
+    appliesTo: APPLIES.learnerPair,
   },
   switchoverListenPeerUrls: {
     schema: list(peerUrl),

@@ -1,5 +1,5 @@
-import { APPLIES, type Configuration } from '../../base/model/configuration.ts';
-import { configurationOf } from '../../config/configuration.ts';
+import { APPLIES, type PairConfiguration } from '../../base/model/configuration.ts';
+import { pairConfigurationOf } from '../../config/configuration.ts';
 import type { Status } from './status.ts';
 
 /* Interprets a status for its source and mode. */
@@ -17,8 +17,8 @@ export const POSITIONS = [
   'checkpoint',
 ] as const;
 
-export function configurationIn({ mode, source }: Status): Configuration {
-  return configurationOf({ mode, source: source.kind });
+export function configurationIn({ mode, source }: Status): PairConfiguration {
+  return pairConfigurationOf({ mode, source: source.kind });
 }
 
 /** True when etcd-syncer follows the source as a learner, and so has raft streams and a peer port. */

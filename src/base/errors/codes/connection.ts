@@ -57,7 +57,7 @@ export const CONNECTION_ERRORS = {
     action:
       "If the message names something to add to a server certificate, and you have such clients, issue that certificate again. Otherwise, give both clusters the same TLS settings and the same CA. To keep two CAs, put both into every member's --trusted-ca-file, into the clients' CA file, and into --source-cacert and --dest-cacert. Restart the members that you changed, one at a time, and check with `etcd-syncer preflight`. No action is needed if the standby's site has its own clients, and none moves between the clusters.",
     effect: 'reported',
-    appliesTo: APPLIES.etcdSource,
+    appliesTo: APPLIES.etcdPair,
   },
   MTU_BLACK_HOLE: {
     what: 'Small messages to and from a server get through, but large ones hang. Replication stalls at the first large value or snapshot.',

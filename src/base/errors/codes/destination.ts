@@ -21,7 +21,7 @@ export const DESTINATION_ERRORS = {
         "From etcd-syncer's host, run `etcdctl --endpoints=DESTINATION endpoint status`, and repair the members or connections that fail. Leave etcd-syncer running.",
     },
     effect: 'retried',
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
   DEST_UNAUTHORISED: {
     what: "The standby rejected etcd-syncer's credentials.",
@@ -33,7 +33,7 @@ export const DESTINATION_ERRORS = {
         'If --dest-endpoints is set, correct --dest-user and its password. If it is not set, correct --source-user and its password: the standby has the same users as the primary. Then repeat the command.',
     },
     effect: 'stops',
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
   DEST_PERMISSION: {
     what: "etcd-syncer's user at the standby lacks a permission that replication needs.",
@@ -45,7 +45,7 @@ export const DESTINATION_ERRORS = {
         'At the primary, run `etcdctl user grant-role USER root` for the user that etcd-syncer logs in with; the grant is replicated to the standby. Then repeat the command that failed.',
     },
     effect: 'stops',
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
   DEST_NOT_COMPACTED: {
     what: 'etcd-syncer could not compact the standby, either after the primary was compacted or for --compact-standby.',
@@ -69,7 +69,7 @@ export const DESTINATION_ERRORS = {
     action:
       'At the standby, find the member that differs with `etcdctl --endpoints=DESTINATION endpoint hashkv --cluster`. Remove that member, move its etcd data directory aside as a backup, add it again with an empty one, and run `etcdctl --endpoints=DESTINATION alarm disarm`. Leave etcd-syncer running: it resumes by itself. Then verify the data with `etcd-syncer check`.',
     effect: 'retried',
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
   DEST_LIMITS: {
     what: "The standby's request limits are lower than those configured for etcd-syncer.",
@@ -147,7 +147,7 @@ export const DESTINATION_ERRORS = {
     effect: 'stops',
     effectText:
       'the command exits with code 3. `run --after-promote` stays up and watches the old primary',
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
   DEST_NOT_PRIMARY: {
     what: 'This etcd-syncer writes to a cluster that has its own standby, and the other cluster has become the primary. Its clients do not get the replicated keys, and leased keys expire there.',
@@ -198,7 +198,7 @@ export const DESTINATION_ERRORS = {
     action:
       "Read the etcd error that the message quotes, and fix its cause at the standby. If the cause is unclear, search the logs of the standby's members for that error. Then restart etcd-syncer, or repeat the command that failed.",
     effect: 'stops',
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
   AUTH_HELD: {
     what: 'A change to users, roles or the auth setting was not applied at the standby. If that leaves it more open than the primary, later keys wait.',
@@ -242,6 +242,6 @@ export const DESTINATION_ERRORS = {
         "Restart the standby's members one at a time with the --max-request-bytes of the primary's.",
     },
     effect: 'reported',
-    appliesTo: APPLIES.etcdSource,
+    appliesTo: APPLIES.etcdPair,
   },
 } as const satisfies ErrorSection;

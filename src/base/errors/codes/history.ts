@@ -57,7 +57,7 @@ export const HISTORY_ERRORS = {
     action:
       'Enlarge the disk of --data-dir, or raise --log-max-size and restart etcd-syncer, as the message says. `etcd-syncer status` shows what can still be restored.',
     effect: 'reported',
-    appliesTo: APPLIES.learner,
+    appliesTo: APPLIES.etcdSource,
   },
   HISTORY_FAILED: {
     what: 'The history could not be written, could not get a new base, or has a damaged file.',
@@ -65,6 +65,6 @@ export const HISTORY_ERRORS = {
     action:
       'Fix the cause. etcd-syncer tries again at growing intervals of up to 30 minutes, and at once after a restart. `etcd-syncer status` shows what can be restored meanwhile. For a damaged file, see EtcdSyncerHistoryIncomplete in docs/runbooks.md.',
     effect: 'reported',
-    appliesTo: APPLIES.learner,
+    appliesTo: APPLIES.etcdSource,
   },
 } as const satisfies ErrorSection;

@@ -129,7 +129,7 @@ export const LOCAL_ERRORS = {
     effectText: '`run` reports it and continues',
     exception:
       "`promote`, `bootstrap --snapshot` and a replica's `run` exit with code 3, and leave the directory unchanged",
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
   PASSIVE_BEHIND: {
     what: 'A passive instance (a spare etcd-syncer process under --ha) needs entries that the active instance no longer has.',
@@ -145,7 +145,7 @@ export const LOCAL_ERRORS = {
     action:
       "If the message mentions disk space, free some in the passive instance's --data-dir. If it mentions a format version, finish upgrading all instances. For any other cause, look for errors in `etcd-syncer status` on the active instance. The passive instance retries by itself.",
     effect: 'retried',
-    appliesTo: APPLIES.learner,
+    appliesTo: APPLIES.learnerPair,
   },
   INSTANCE_OTHER_CLUSTERS: {
     what: 'Another etcd-syncer under --ha replicates between different clusters, so this instance takes no data from it.',
@@ -153,7 +153,7 @@ export const LOCAL_ERRORS = {
     action:
       'Run `etcd-syncer status` on the instance in the message. Give every instance an --instance-url that no other pair uses, and each pair its own --http-token-file.',
     effect: 'retried',
-    appliesTo: APPLIES.learner,
+    appliesTo: APPLIES.learnerPair,
   },
   PASSIVE_WAITING: {
     what: 'A passive instance (a spare etcd-syncer process under --ha) cannot get data from the active instance at the moment.',
@@ -161,7 +161,7 @@ export const LOCAL_ERRORS = {
     action:
       "If the message mentions disk space, free some in the active instance's --data-dir. For any other cause, wait: the passive instance retries by itself. If the error still repeats once `etcd-syncer status` on the active instance says that the standby is keeping up, make sure that each --instance-url reaches its own instance, and not a load balancer.",
     effect: 'retried',
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
   PASSIVE_STREAM: {
     what: 'A passive instance (a spare etcd-syncer process under --ha) received invalid data from the active instance.',
@@ -169,7 +169,7 @@ export const LOCAL_ERRORS = {
     action:
       "Compare `etcd-syncer --version` on all instances. If the versions differ, install the same one everywhere and restart the instances that changed. If they match, let the instances reach each other's --instance-url without a proxy. The passive instance retries by itself.",
     effect: 'retried',
-    appliesTo: APPLIES.learner,
+    appliesTo: APPLIES.learnerPair,
   },
   LISTEN_FAILED: {
     what: 'etcd-syncer cannot open its peer port, on which etcd members connect to it.',
@@ -239,7 +239,7 @@ export const LOCAL_ERRORS = {
     action:
       'Take the latest other error code from `etcd-syncer status`, and follow `etcd-syncer explain CODE`. If there is none, test both sides with `etcd-syncer preflight`, which also finds an MTU black hole (at ZooKeeper, only with --source-client-endpoints). Leave etcd-syncer running: it resumes by itself once the cause is fixed. A failover now would lose the missing changes.',
     effect: 'reported',
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
   INTERNAL: {
     what: 'An internal error occurred in etcd-syncer.',

@@ -13,7 +13,7 @@ export const PROMOTION_ERRORS = {
     action:
       'Decide whether to wait for the primary. If it will be back soon, wait and repeat the command: nothing is lost. To fail over now, first keep clients away from the primary, which may still be running behind a partition. Then see what may be lost with `etcd-syncer promote --accept-loss --dry-run`, and run `etcd-syncer promote --accept-loss`.',
     effect: 'stops',
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
   PROMOTE_SOURCE_WRITTEN: {
     what: 'The promotion was refused because the primary is still receiving writes.',
@@ -21,7 +21,7 @@ export const PROMOTION_ERRORS = {
     action:
       "Stop the primary's clients, or keep them from reaching it, and repeat the command. If you cannot stop them, add --accept-loss: their last writes are then lost.",
     effect: 'stops',
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
   PROMOTE_INCONSISTENT: {
     what: "The promotion was refused, or cannot continue, because the standby's data is incomplete.",
@@ -33,7 +33,7 @@ export const PROMOTION_ERRORS = {
         'If the message names another error code, follow its advice. If members of the standby are down, start them and repeat the command. If they are out of disk space, free some and restart etcd-syncer. If they cannot catch up or elect a leader, stop every instance and run `etcd-syncer promote --accept-loss --standby-only`. If most are lost for good, see "Most members are lost" in docs/4-recover/troubleshooting.md.',
     },
     effect: 'stops',
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
   PROMOTE_DIFFERENT: {
     what: 'The promotion was refused because --check found differences between the primary and the standby.',
@@ -56,7 +56,7 @@ export const PROMOTION_ERRORS = {
     action:
       'End a rehearsal with `etcd-syncer rehearse --end`, or in a real disaster with `etcd-syncer promote --accept-loss`. Otherwise, run the command in the message: it shows the progress of that promotion, and starts no second one. If its options are right, let it finish. If they are wrong, press Ctrl-C, which cancels it unless replication has already ended, and then run your own command.',
     effect: 'stops',
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
   PROMOTE_CALLED_OFF: {
     what: 'The promotion was cancelled. The standby is not promoted, and a running etcd-syncer continues to replicate.',
@@ -64,7 +64,7 @@ export const PROMOTION_ERRORS = {
     action:
       'To promote after all, repeat the command. To continue replicating, keep clients on the primary, and start the etcd-syncer service if you had stopped it.',
     effect: 'stops',
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
   PROMOTE_BEHIND: {
     what: 'The promotion was refused because writes that the primary has committed are not reaching etcd-syncer.',
@@ -80,7 +80,7 @@ export const PROMOTION_ERRORS = {
     action:
       'Run `etcd-syncer promote --accept-loss` on its host, without --standby-only. If it cannot promote, stop every instance and repeat this command.',
     effect: 'stops',
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
   PROMOTE_FENCE_FAILED: {
     what: '`promote` stopped because --fence-command failed. The primary may be partly fenced. Or `fence` could not tell which cluster to block or stop.',
@@ -88,7 +88,7 @@ export const PROMOTION_ERRORS = {
     action:
       "Read the program's output above the error. It runs without a shell, arguments or terminal, so put a command line into an executable script. Repeat the command, or fence the primary yourself and pass --fence-command=none. `fence` needs a response from the cluster that is to stay open, and `fence --stop-writes` from both, after a promotion.",
     effect: 'stops',
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
   PROMOTE_STANDBY: {
     what: '`promote` reached a passive instance (a spare etcd-syncer process under --ha), which cannot promote the standby.',
@@ -96,7 +96,7 @@ export const PROMOTION_ERRORS = {
     action:
       'Repeat the command on the host of the active instance, which the message and `etcd-syncer status` name. From another host, point --http-url to that instance and pass its --http-token-file.',
     effect: 'stops',
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
   OLD_SOURCE_WRITABLE: {
     what: 'The standby has been promoted, but the old primary still accepts writes, or may.',
@@ -108,7 +108,7 @@ export const PROMOTION_ERRORS = {
         'Switch all clients to the promoted cluster, and then stop the ZooKeeper ensemble.',
     },
     effect: 'reported',
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
   OLD_SOURCE_UNSAVED: {
     what: 'After a promotion, etcd-syncer cannot check the old primary, or cannot save the writes that only it has.',
@@ -120,6 +120,6 @@ export const PROMOTION_ERRORS = {
         'Check yourself that the ZooKeeper ensemble is stopped, and fix the cause that `etcd-syncer status` shows.',
     },
     effect: 'reported',
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
 } as const satisfies ErrorSection;

@@ -109,7 +109,7 @@ export const REPLICA_ERRORS = {
     action:
       'If the message names a folder, run `etcd-syncer undo --saved=FOLDER` to see the saved writes that the primary lacks, and add --apply to put them back. Then delete the folder, which ends the warning. If the disk was full, free some space.',
     effect: 'reported',
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
   STANDBY_SNAPSHOT_OLD: {
     what: 'A snapshot of the primary was not sent to the standby, because it is older than data that clients may already have read.',
@@ -149,7 +149,7 @@ export const REPLICA_ERRORS = {
       raft: "If the message names a member of the standby, replace that member with `etcdctl member remove` and `member add`. Otherwise leave etcd-syncer running: it repairs the standby from a snapshot. That needs the root role at the primary: if the message says that permission is denied, restart etcd-syncer with such a --source-user. If it says that the repair waits, make the client ports of a majority of the primary's members reachable, or name a member that you trust in --reference-member. If the difference returns, upgrade etcd-syncer, or use --source=watch until a release knows the primary's version. Please report a bug with the message and that version.",
     },
     effect: 'reported',
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
   STANDBY_NOT_APPLYING: {
     what: 'A member has not applied the committed entries within 5 s, so it could not serve clients.',
@@ -264,7 +264,7 @@ export const REPLICA_ERRORS = {
     action:
       'Do what the message says for each reason, and repeat the command. `etcd-syncer failback --dry-run` lists the reasons without changing anything. If you restart etcd-syncer to change an option, add --after-promote.',
     effect: 'reported',
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
   FAILBACK_FAILED: {
     what: 'A failback failed, or was rolled back. The old primary has all its data, and accepts writes.',
@@ -272,7 +272,7 @@ export const REPLICA_ERRORS = {
     action:
       'Keep clients away from the old primary, fix the cause in the message, and run `etcd-syncer failback` again. If you restart etcd-syncer to change an option, add --after-promote.',
     effect: 'reported',
-    appliesTo: APPLIES.etcdSource,
+    appliesTo: APPLIES.etcdPair,
   },
   FAILBACK_UNDER_WAY: {
     what: 'The command was refused because a failback is in progress.',
@@ -346,7 +346,7 @@ export const REPLICA_ERRORS = {
     action:
       "Run `etcdctl --endpoints=SOURCE endpoint hashkv --cluster` to see which members differ. Back up one member of each hash (`etcdctl snapshot save FILE`). The majority's data is usually correct; to be sure, read the keys that matter on each member (`etcdctl --endpoints=URL get --prefix KEY --consistency=s`). Then replace the members with wrong data one at a time. If a command has failed, repeat it then, or pass it the backup that you trust with --snapshot. If the service reports this, leave it running. If its catch-up waits, start the members that are down, move the leadership to a member of the majority (`etcdctl --endpoints=SOURCE move-leader ID`), and list such a member in --source-endpoints.",
     effect: 'reported',
-    appliesTo: ['raft', 'watch', 'replica'],
+    appliesTo: APPLIES.etcdSource,
   },
   STANDBY_ENTRY: {
     what: "The primary's log has an entry that etcd-syncer does not recognize, and that could crash the standby's members.",

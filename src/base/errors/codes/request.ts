@@ -70,7 +70,7 @@ export const REQUEST_ERRORS = {
     action:
       'Run `etcd-syncer status`. If the phase is `replicating`, repeat `check` with a longer --wait (90 s by default). If it is still catching up, wait for `replicating` first. If the standby was promoted, compare with a backup of the primary: `check --snapshot=FILE`. If you passed --snapshot and its revision is compacted, use a newer backup.',
     effect: 'stops',
-    appliesTo: APPLIES.always,
+    appliesTo: APPLIES.pair,
   },
   REPAIR_NOT_NOW: {
     what: 'The running etcd-syncer cannot carry out `check --repair` now.',

@@ -97,7 +97,7 @@ export const SOURCE_ERRORS = {
     action:
       "Leave etcd-syncer running: it compares all keys and fetches those that differ. If the primary is idle and `etcd-syncer status` does not return to `replicating`, write any key at the primary so that the comparison can finish. If this happens often, raise the primary's --auto-compaction-retention, and upgrade a primary that is older than 3.4.36 or 3.5.18.",
     effect: 'reported',
-    appliesTo: ['watch'],
+    appliesTo: APPLIES.watch,
   },
   SOURCE_UNSUPPORTED_VERSION: {
     what: 'A member of the primary runs an unsupported release of etcd. `preflight` also reports this for the standby.',
@@ -120,7 +120,7 @@ export const SOURCE_ERRORS = {
     action:
       "If the primary's members are reachable, list their client URLs in --source-endpoints instead of the proxy, and restart etcd-syncer. If they are not, no action is needed.",
     effect: 'reported',
-    appliesTo: ['watch'],
+    appliesTo: APPLIES.watch,
   },
   SOURCE_WATCH_SILENT: {
     what: "The primary has newer revisions, but etcd-syncer's watch delivers nothing.",
@@ -128,7 +128,7 @@ export const SOURCE_ERRORS = {
     action:
       "No action is needed for a single occurrence: etcd-syncer reopens the watch on a new connection. If the error repeats and --source-endpoints names a proxy or load balancer, restart etcd-syncer with the members' own URLs. If it already names the members, check their load.",
     effect: 'retried',
-    appliesTo: ['watch'],
+    appliesTo: APPLIES.watch,
   },
   SOURCE_PATCH_FIRST: {
     what: 'The primary needs a later 3.5 patch release before it is upgraded to 3.6.',

@@ -1,5 +1,5 @@
 import { isHistoryLost } from '../../../base/errors/error-codes.ts';
-import type { Configuration } from '../../../base/model/configuration.ts';
+import type { PairConfiguration } from '../../../base/model/configuration.ts';
 import type { Side } from '../../../base/model/side.ts';
 import { formatEntries, formatSeconds, formatTime } from '../../../base/util/units.ts';
 import { modeFacts } from '../../../config/mode-facts.ts';
@@ -29,7 +29,7 @@ import { describeConditions, describeVerdict, isOutageInVerdict } from './verdic
 /** The source's position is polled, so even the time of a standby without lag is seconds old. */
 const FRESH_SECONDS = 2 * LAG_WARNING_SECONDS;
 
-const READS: Readonly<Record<Configuration, string>> = {
+const READS: Readonly<Record<PairConfiguration, string>> = {
   raft: 'mirror mode: reads as a raft learner',
   watch: 'mirror mode: reads through a watch',
   zookeeper: 'mirror mode: reads from ZooKeeper',
