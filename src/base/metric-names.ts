@@ -43,6 +43,29 @@ export const METRICS = {
       '1 for the current phase. `stalled` means that the source is ahead and the destination makes no progress.',
       'phase',
     ),
+    etcd_syncer_source_connected: gauge(
+      '1 while there is a connection to the source on which changes can arrive.',
+    ),
+    etcd_syncer_source_silent_seconds: gauge(
+      'Time since the last message from the source, which responds regularly even when idle. Applies to every kind of source; 0 while this instance is not following one.',
+    ),
+    etcd_syncer_errors_total: counter('Errors, by error code.', 'code'),
+    etcd_syncer_server_certificate_expiry_timestamp_seconds: gauge(
+      "Unix time at which an etcd server's certificate expires. Checked once an hour.",
+      'url',
+    ),
+    etcd_syncer_event_loop_stall_seconds: gauge(
+      'Longest event loop stall since the last scrape. After 5 s, members consider etcd-syncer dead.',
+    ),
+    etcd_syncer_event_loop_stall_p999_seconds: gauge(
+      '99.9th percentile of the event loop delay since the last scrape, sampled every 100 ms.',
+    ),
+  }),
+  ...appliesTo([...APPLIES.pair, 'archive'], {
+    etcd_syncer_log_bytes: gauge('Size of the local log; with ZooKeeper, of the queue in memory.'),
+    etcd_syncer_peer_received_bytes_total: counter('Bytes received from the source.'),
+  }),
+  ...appliesTo(APPLIES.pair, {
     etcd_syncer_index: gauge(
       'Raft index, revision (watch) or zxid (ZooKeeper) by position: received, committed, durable, resolved, confirmed, checkpoint. ZooKeeper has no `durable`, replica mode no `resolved` and `checkpoint`.',
       'position',
@@ -74,27 +97,8 @@ export const METRICS = {
     etcd_syncer_check_last_success_timestamp_seconds: gauge(
       'Unix time at which the last scheduled check completed, whether or not it found differences.',
     ),
-    etcd_syncer_log_bytes: gauge('Size of the local log; with ZooKeeper, of the queue in memory.'),
     etcd_syncer_log_full: gauge(
       '1 while new changes are not accepted because the local log or queue has reached its size limit.',
-    ),
-    etcd_syncer_source_connected: gauge(
-      '1 while there is a connection to the source on which changes can arrive.',
-    ),
-    etcd_syncer_source_silent_seconds: gauge(
-      'Time since the last message from the source, which responds regularly even when idle. Applies to every kind of source; 0 while this instance is not following one.',
-    ),
-    etcd_syncer_peer_received_bytes_total: counter('Bytes received from the source.'),
-    etcd_syncer_errors_total: counter('Errors, by error code.', 'code'),
-    etcd_syncer_server_certificate_expiry_timestamp_seconds: gauge(
-      "Unix time at which an etcd server's certificate expires. Checked once an hour.",
-      'url',
-    ),
-    etcd_syncer_event_loop_stall_seconds: gauge(
-      'Longest event loop stall since the last scrape. After 5 s, members consider etcd-syncer dead.',
-    ),
-    etcd_syncer_event_loop_stall_p999_seconds: gauge(
-      '99.9th percentile of the event loop delay since the last scrape, sampled every 100 ms.',
     ),
     etcd_syncer_role: gauge(
       "1 for this instance's role with --ha: writer (active), passive, or candidate while no instance is active.",
@@ -182,14 +186,16 @@ export const METRICS = {
       'Approximate memory used by changes that the destination has not yet confirmed.',
     ),
   }),
-  ...appliesTo(APPLIES.etcdSource, {
-    etcd_syncer_source_revision: gauge(
-      "The source's revision after the last resolved entry; in replica mode, the last polled revision that the standby has reached.",
-    ),
+  ...appliesTo([...APPLIES.etcdPair, 'archive'], {
     etcd_syncer_log_max_bytes: gauge('The value of --log-max-size.'),
     etcd_syncer_log_fsync_seconds: histogram('Duration of fsync of the local log.'),
     etcd_syncer_log_dropped_appends_total: counter(
       'Appends dropped because the log had reached --log-max-size or the disk was unresponsive. With a watch, the times it was paused for a full log.',
+    ),
+  }),
+  ...appliesTo(APPLIES.etcdPair, {
+    etcd_syncer_source_revision: gauge(
+      "The source's revision after the last resolved entry; in replica mode, the last polled revision that the standby has reached.",
     ),
     etcd_syncer_rehearsal_timestamp_seconds: gauge(
       'When the last rehearsal of a failover began; absent if there has been none.',
@@ -208,6 +214,19 @@ export const METRICS = {
     ),
   }),
   ...appliesTo(APPLIES.etcdSource, {
+    etcd_syncer_history_timestamp_seconds: gauge(
+      'With --history-retention: the earliest (`start`) and latest (`end`) time that can be restored.',
+      'edge',
+    ),
+    etcd_syncer_history_windows: gauge(
+      'With --history-retention: the number of periods that can be restored. There are gaps between them.',
+    ),
+    etcd_syncer_history_bytes: gauge(
+      'With --history-retention: disk space that the history uses in addition to the log.',
+    ),
+    etcd_syncer_history_problem: gauge(
+      'With --history-retention: 1 if the history is failing or damaged, or was shortened for lack of space.',
+    ),
     etcd_syncer_archive_loss_seconds: gauge(
       'With --archive: how many seconds of writes a restore would lose now; absent while nothing can be restored.',
     ),
@@ -229,19 +248,6 @@ export const METRICS = {
   }),
   ...appliesTo(APPLIES.learner, {
     etcd_syncer_peer_streams: gauge('Open raft streams to members of the source.', 'stream'),
-    etcd_syncer_history_timestamp_seconds: gauge(
-      'With --history-retention: the earliest (`start`) and latest (`end`) time that can be restored.',
-      'edge',
-    ),
-    etcd_syncer_history_windows: gauge(
-      'With --history-retention: the number of periods that can be restored. There are gaps between them.',
-    ),
-    etcd_syncer_history_bytes: gauge(
-      'With --history-retention: disk space that the history uses in addition to the log.',
-    ),
-    etcd_syncer_history_problem: gauge(
-      'With --history-retention: 1 if the history is failing or damaged, or was shortened for lack of space.',
-    ),
     etcd_syncer_peer_received_messages_total: counter('Raft messages received from members.'),
     etcd_syncer_peer_sent_messages_total: counter('Raft messages sent to members.'),
     etcd_syncer_peer_dropped_messages_total: counter(
