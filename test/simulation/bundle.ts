@@ -12,6 +12,7 @@ const PROCESS_FILE = JSON.stringify(join(EDGE_DIR, 'process.ts'));
 
 /** For each file in `edge/`, the modules that it replaces wherever `src/` imports them. */
 const EDGE: Readonly<Record<string, readonly string[]>> = {
+  'age.ts': ['age-encryption'],
   'bcrypt.ts': ['bcryptjs'],
   'child-process.ts': ['node:child_process'],
   'crypto.ts': ['node:crypto'],
@@ -24,6 +25,8 @@ const EDGE: Readonly<Record<string, readonly string[]>> = {
   'http2-calls.ts': ['etcd/client/http2-calls.ts'],
   'lmdb.ts': ['lmdb'],
   'net.ts': ['node:net'],
+  's3-store.ts': ['history/archive/stores/s3-store.ts'],
+  'seal.ts': ['history/archive/format/seal.ts'],
   'stream.ts': ['node:stream/promises'],
   'timers.ts': ['node:timers/promises'],
   'unused.ts': [

@@ -22,6 +22,7 @@ export function* seeds(job: Job, runs: number): Generator<NamedJob> {
   const options = (['mode', 'regression', 'scenario', 'operation'] as const)
     .filter(option => job[option] !== undefined)
     .map(option => ` --${option} '${job[option]}'`);
+  if (job.hasArchive) options.push(' --archive');
   for (let seed = job.seed; seed < job.seed + runs; seed += 1)
     yield { ...job, seed, name: `--seed ${seed}${options.join('')}` };
 }

@@ -15,6 +15,7 @@ that replay it, and exits with 1 if there is one. See test/simulation/README.md.
   --seed N           the first seed (default: 1)
   --runs N           how many seeds (default: 1000, or 1 with --seed, a script or a trace)
   --mode MODE        only ${MODES.join(' or ')} mode
+  --archive          random schedules with an archive; --mode gives each a standby
   --regression NAME  run a script
   --sweep            inject each fault at each call
   --case NAME        only this part of the sweep: PAIR[/SITUATION[/CALL[/FAULT]]], where
@@ -31,6 +32,7 @@ const OPTIONS = {
   seed: { type: 'string' },
   runs: { type: 'string' },
   mode: { type: 'string' },
+  archive: { type: 'boolean', default: false },
   sweep: { type: 'boolean', default: false },
   case: { type: 'string' },
   stride: { type: 'string', default: '1' },
@@ -76,7 +78,8 @@ function jobsOf(
     throw new UsageError('--case and --stride need --sweep');
   // The worker has the scripts, so it checks these names.
   const { regression, scenario, operation } = options as Omit<Job, 'seed' | 'mode' | 'sweep'>;
-  return seeds({ seed, mode, regression, scenario, operation }, count('runs', runsOf(options)));
+  const job = { seed, mode, hasArchive: options.archive, regression, scenario, operation };
+  return seeds(job, count('runs', runsOf(options)));
 }
 
 /** Returns true if every job has passed. */

@@ -1,5 +1,6 @@
 import { inspect } from 'node:util';
 import { parentPort } from 'node:worker_threads';
+import { archiveSchedule } from './archive/schedule.ts';
 import { installGlobals } from './edge/globals.ts';
 import { currentHost, Exit } from './machine/scheduler.ts';
 import { OPERATIONS, type Operation, UNDOS } from './replica/plan.ts';
@@ -9,7 +10,7 @@ import { World as ReplicaWorld } from './replica/world.ts';
 import { inTurn, recovery, replicating } from './world/actions.ts';
 import { REGRESSIONS, type RegressionName } from './world/regressions.ts';
 import { randomSchedule } from './world/schedule.ts';
-import { type Mode, randomSetup } from './world/setup.ts';
+import { archiveSetup, type Mode, randomSetup } from './world/setup.ts';
 import { openStage } from './world/stage.ts';
 import { type Opening, type SweepCase, setupOf, sweep } from './world/sweep.ts';
 import { World } from './world/world.ts';
@@ -20,6 +21,8 @@ import { World } from './world/world.ts';
 export interface Job {
   readonly seed: number;
   readonly mode?: Mode | undefined;
+  /** Asks for a random schedule with an archive. */
+  readonly hasArchive?: boolean | undefined;
   readonly sweep?: SweepCase | undefined;
   readonly regression?: RegressionName | undefined;
   /** A script for the replica's protocol. The seed still decides its timing. */
@@ -82,11 +85,14 @@ async function run(job: Job): Promise<Result> {
 function ofProgram(job: Job, calls: Opening[]) {
   const { seed, mode, sweep: sweepCase, isTraced = false } = job;
   const regression = job.regression === undefined ? undefined : REGRESSIONS[job.regression];
-  const setup = regression?.setup ?? (sweepCase ? setupOf(sweepCase) : randomSetup(seed, mode));
+  const [draw, schedule] = job.hasArchive
+    ? [archiveSetup, archiveSchedule]
+    : [randomSetup, randomSchedule];
+  const setup = regression?.setup ?? (sweepCase ? setupOf(sweepCase) : draw(seed, mode));
   const world = new World(seed, setup, isTraced);
   const script = async (): Promise<void> => {
     if (regression) await inTurn(replicating, regression.script, recovery)(await openStage(world));
-    else await (sweepCase ? sweep(world, sweepCase, calls) : randomSchedule(world));
+    else await (sweepCase ? sweep(world, sweepCase, calls) : schedule(world));
   };
   return { world, play: () => world.run(script) };
 }

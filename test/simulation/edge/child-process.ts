@@ -18,6 +18,7 @@ class Child extends Host {
   constructor(parent: Host, args: readonly string[]) {
     super(parent.network, `${parent.name} ${PROGRAM}`, parent.address);
     this.#parent = parent;
+    this.machine = parent.machine;
     this.disk = parent.disk;
     this.#object = runOn(this, currentProcess);
     this.#object.argv.push(...args);

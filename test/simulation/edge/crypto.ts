@@ -1,7 +1,7 @@
 import * as crypto from 'node:crypto';
 import { currentHost } from '../machine/scheduler.ts';
 
-export const { createHash, createHmac, timingSafeEqual } = crypto;
+export const { createHash, createHmac, hash, timingSafeEqual } = crypto;
 
 export function randomBytes(length: number): Buffer {
   const { dice } = currentHost().network;

@@ -1,9 +1,8 @@
-import { currentHost } from '../machine/scheduler.ts';
+import { currentHost, EPOCH_MS } from '../machine/scheduler.ts';
 import { AbortController, AbortSignal } from './abort.ts';
 import { currentProcess } from './process.ts';
 import { Timeout } from './timers.ts';
 
-const EPOCH_MS = Date.UTC(2030, 0);
 /** The value of performance.now() once a program has been loaded. */
 const LOAD_MS = 200;
 
@@ -13,8 +12,8 @@ class SimulatedDate extends Date {
   }
 
   static override now(): number {
-    const { now, machine } = currentHost();
-    return EPOCH_MS + now + machine.clockErrorMs;
+    const { now, machine, network } = currentHost();
+    return EPOCH_MS + network.skippedMs + now + machine.clockErrorMs;
   }
 }
 
@@ -30,8 +29,8 @@ export function installGlobals(): void {
     performance: {
       now: () => LOAD_MS + currentHost().now - currentHost().startedMs,
       get timeOrigin() {
-        const { startedMs, machine } = currentHost();
-        return EPOCH_MS + startedMs - LOAD_MS + machine.clockErrorMs;
+        const { now, startedMs } = currentHost();
+        return SimulatedDate.now() - (now - startedMs) - LOAD_MS;
       },
     },
     Date: SimulatedDate,

@@ -66,6 +66,8 @@ export class ModelCluster {
   release: string = RELEASES.removesLearner;
   /** True if its metrics report a watch of a client that is not simulated. */
   hasWatches = false;
+  /** Counts how often its data directories have been replaced. */
+  era = 0;
   /** The real members. */
   readonly members: ModelMember[] = [];
 
@@ -184,6 +186,7 @@ export class ModelCluster {
   #restartWith({ id, storages }: ClusterImage): void {
     for (const member of [...this.members]) this.retire(member);
     this.id = id;
+    this.era += 1;
     this.members.push(...storages.keys());
     for (const [member, storage] of storages) member.replaceStorage(storage);
     for (const member of this.members) member.start();

@@ -6,6 +6,7 @@ import { BucketName } from '../../../src/storage/snapshot/schema.ts';
 import { SnapshotFile } from '../../../src/storage/snapshot/snapshot-file.ts';
 import { randomUUID } from '../edge/crypto.ts';
 import { open, readFile, writeFile } from '../edge/fs.ts';
+import { currentHost } from '../machine/scheduler.ts';
 import { type AppliedState, CLUSTER_VERSION } from './applied-state.ts';
 import { type AuthStore, NEW_AUTH_STORE } from './auth/store.ts';
 import { memberJson, membershipOf } from './membership.ts';
@@ -63,12 +64,14 @@ export async function decodeDatabase(bytes: Buffer): Promise<AppliedState> {
   const rows = await readBucket(file, BucketName.Key, decodeRow);
   const leases = await readBucket(file, BucketName.Lease, (_, value) => Lease.decode(value));
   const { compactRevision, finishedCompactRevision, membership, alarms } = file.meta;
+  const auth = await readAuth(file);
+  currentHost().disk.remove(path);
   return {
     membership: membershipOf(membership.members.values(), membership.removed),
     store: Store.of(rows, finishedCompactRevision, compactRevision),
     leases: new Map(leases.map(lease => [lease.id, lease])),
     alarms,
-    auth: await readAuth(file),
+    auth,
   };
 }
 

@@ -1,13 +1,14 @@
 import { type Action, inTurn } from '../world/actions.ts';
 import type { Regression } from '../world/regressions.ts';
 import type { Setup } from '../world/setup.ts';
-import { PAIRS } from '../world/situations.ts';
+import { PAIRS, WITH_ARCHIVES } from '../world/situations.ts';
 
 const SETUPS = {
   ...PAIRS,
   'mirror-ha': { ...PAIRS.mirror, instances: 2 },
   'watch-ha': { ...PAIRS.watch, instances: 2 },
   'replica-ha': { ...PAIRS.replica, instances: 2 },
+  ...WITH_ARCHIVES,
 } satisfies Record<string, Setup>;
 type SetupName = keyof typeof SETUPS;
 

@@ -362,9 +362,9 @@ feature(
       stage.world.console.after(10_000, () => member.start());
     },
     replaceMember,
-    async ({ world, archive }) => {
+    async ({ world, backups }) => {
       for (let picks = 0; picks < 50; picks += 1)
-        assert.equal(archive.backupOf(world.standby).image.storages.size, 3);
+        assert.equal(backups.backupOf(world.standby).image.storages.size, 3);
     },
   ],
   THREE,

@@ -13,6 +13,8 @@ export class Network {
   readonly dice: Dice;
   /** The share of raft messages that are lost, and likewise of those delayed and duplicated. */
   faultRate = 0;
+  /** How far all wall clocks have been moved forward, to a later day. No timer notices that. */
+  skippedMs = 0;
   /** True if a partition delays data until it ends, instead of breaking the connection. */
   buffersPartitions = false;
   /**

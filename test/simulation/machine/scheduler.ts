@@ -1,6 +1,8 @@
 import { setImmediate } from 'node:timers';
 import type { Host } from './host.ts';
 
+/** The date at which each run begins. */
+export const EPOCH_MS = Date.UTC(2030, 0);
 /** Node.js runs all promise callbacks between two immediates, so each event gets one of its own. */
 const IMMEDIATES_PER_TURN = 256;
 const MAX_EVENTS_PER_MS = 100_000;

@@ -38,9 +38,9 @@ const OF_SERVICES = {
     powerOff(world, someServices(world), service =>
       judge.destroy(undefined, () => service.replaceDisk()),
     ),
-  'directory outdated': ({ world, judge, archive }) =>
+  'directory outdated': ({ world, judge, backups }) =>
     powerOff(world, someServices(world), service =>
-      judge.destroy(undefined, () => service.replaceDisk(archive.diskOf(service))),
+      judge.destroy(undefined, () => service.replaceDisk(backups.diskOf(service))),
     ),
   'option left in the file': ({ world }) => {
     const value = world.dice.pick(['prune', 'merge']);
@@ -66,7 +66,7 @@ export const REPLACEMENTS = {
   'rebuilt under a new ID': stage =>
     replaceData(stage, cluster => cluster.wipe({ newClusterId: stage.world.newClusterId() })),
   'disks rolled back': stage =>
-    replaceData(stage, cluster => cluster.rollBack(stage.archive.backupOf(cluster).image)),
+    replaceData(stage, cluster => cluster.rollBack(stage.backups.backupOf(cluster).image)),
   'forced from an older disk': stage =>
     stage.world.dice.chance(0.5) ? force(stage) : forceUnobserved(stage),
 } satisfies Record<string, Accident>;
@@ -184,12 +184,12 @@ function cut(world: World, some: readonly Host[], others?: readonly Host[]): Pro
 }
 
 function restore(stage: Stage, options: Parameters<ModelCluster['restore']>[1]): void {
-  replaceData(stage, cluster => cluster.restore(stage.archive.backupOf(cluster).state, options));
+  replaceData(stage, cluster => cluster.restore(stage.backups.backupOf(cluster).state, options));
 }
 
 function force(stage: Stage): void {
   replaceData(stage, cluster => {
-    cluster.rollBack(stage.archive.backupOf(cluster).image);
+    cluster.rollBack(stage.backups.backupOf(cluster).image);
     // To force the standby is to promote it by hand.
     if (cluster !== stage.world.primary) return;
     cluster.forceNewCluster(required(cluster.members[0], 'a member'));
@@ -209,7 +209,7 @@ async function forceUnobserved(stage: Stage): Promise<void> {
 }
 
 function replaceData({ world, judge }: Stage, replace: (cluster: ModelCluster) => void): void {
-  const cluster = world.dice.chance(0.7) ? world.primary : world.standby;
+  const cluster = world.dice.chance(0.7) || !world.hasStandby ? world.primary : world.standby;
   if (world.lostSite !== undefined) return;
   world.log(world.console, `the data of ${cluster.name} is replaced`);
   judge.destroy(cluster, () => replace(cluster));

@@ -36,13 +36,13 @@ export const outrunLog: Action = async ({ world, clients }) => {
   for (let left = 20; left > 0; left -= 1) await clients.write();
   await clients.clientOf(world.primary).compact(world.stateOf(world.primary).store.revision);
 };
-export const restorePrimary: Action = async ({ world, judge, archive }) => {
+export const restorePrimary: Action = async ({ world, judge, backups }) => {
   const { primary } = world;
-  const { state } = archive.oldestBackupOf(primary);
+  const { state } = backups.oldestBackupOf(primary);
   judge.destroy(primary, () => primary.restore(state, { bumpRevision: 1_000 }));
 };
 
-export const recovery: Action = ({ operator }) => operator.recover();
+export const recovery: Action = stage => stage.recover();
 export const reversal = inTurn(failover, recovery);
 
 export const rebuild =

@@ -50,6 +50,8 @@ const CHANGING_REQUEST =
 /** These leave a server as it was, so a lost response is like a timeout. */
 const READING_REQUEST =
   /\/(Range|Status|Hash|HashKV|MemberList|LeaseLeases|LeaseTimeToLive|Authenticate|AuthStatus|UserList|UserGet|RoleList|RoleGet)$|\/(members|members\/hashkv|metrics|version|status|http-listen|v2\/keys\/|downgrade\/enabled|debug\/vars)$/;
+const READS_STORE = /^store\/(list|read)\//;
+const OF_ARCHIVE = /^store\/|\/archive|\/watch-log\//;
 /** The response to these depends on the keys. */
 const READS_KEYS = /\/(Range|Status|HashKV|Snapshot|Watch)$/;
 
@@ -63,9 +65,15 @@ export function isStep({ name, target }: Call): boolean {
   return name === 'rename' && !NOTE.test(target) && !ROUTINE_FILE.test(target);
 }
 
+/** True for a request to the store, or an operation on a file that only an archive needs. */
+export function isOfArchive({ target }: Call): boolean {
+  return OF_ARCHIVE.test(target);
+}
+
 /** After a call that changes nothing, a kill leaves what it does at the next change. */
 export function failuresAt({ name, target }: Call): readonly Failure[] {
-  if (name === 'request') return READING_REQUEST.test(target) ? ['refusal', 'timeout'] : FAILURES;
+  const isRead = READING_REQUEST.test(target) || READS_STORE.test(target);
+  if (name === 'request') return isRead ? ['refusal', 'timeout'] : FAILURES;
   // The same code handles each call that prepares a temporary file.
   if (TEMPORARY_FILE.test(target)) return name === 'write' ? ['refusal'] : [];
   return (NOTE.test(target) ? undefined : FILE_FAILURES[name]) ?? ['refusal'];

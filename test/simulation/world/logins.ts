@@ -18,7 +18,10 @@ export function loginsOf({ mode, instances }: Setup): readonly [Login, Login] {
 export function loginOptions(setup: Setup): Options {
   if (setup.auth === undefined) return {};
   const [source, dest] = loginsOf(setup).map(({ name, password }) => `${name}:${password}`);
-  return { 'source-user': source, 'dest-user': dest };
+  return {
+    'source-user': source,
+    ...(setup.archive?.hasStandby !== false && { 'dest-user': dest }),
+  };
 }
 
 export function swapLogins(options: Options): void {

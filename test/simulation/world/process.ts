@@ -65,6 +65,7 @@ export class Process extends Host {
   }
 
   override onLog(level: string, fields: unknown, text: string): void {
+    this.#world.onLog?.(text, fields);
     if (!this.#world.isTraced) return;
     const details = inspect(fields, { breakLength: Infinity, compact: true });
     this.#world.log(this, `| ${level} ${text} ${details}`);

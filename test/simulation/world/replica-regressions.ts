@@ -119,9 +119,9 @@ export const REPLICA_REGRESSIONS = {
         return disk;
       }),
       writing,
-      async ({ world, judge, archive }) => {
+      async ({ world, judge, backups }) => {
         const { primary } = world;
-        judge.destroy(primary, () => primary.rollBack(archive.oldestBackupOf(primary).image));
+        judge.destroy(primary, () => primary.rollBack(backups.oldestBackupOf(primary).image));
       },
     ),
   },

@@ -13,9 +13,19 @@ export const APP_PREFIX = 'app/';
 /** A copier's source has its keys under this one. */
 export const COPIED_PREFIX = `${APP_PREFIX}copied/`;
 
+export const ARCHIVE_URL = 's3://backups/prod';
+
 const AUTH_SHARE = 0.35;
 /** As a fraction of 2^32. It spreads consecutive seeds. */
 const GOLDEN_RATIO = 0x9e3779b9;
+
+export interface ArchiveSetup {
+  readonly hasStandby: boolean;
+  /** --archive-retention. */
+  readonly retentionSeconds: number;
+  /** True if the bucket refuses deletes. */
+  readonly isLocked: boolean;
+}
 
 export interface Setup {
   readonly mode: Mode;
@@ -36,6 +46,7 @@ export interface Setup {
   readonly auth?: 'from the start' | 'later' | 'shared standby';
   /** True if the administrator keeps changing users and roles at random. */
   readonly hasChangingUsers?: boolean;
+  readonly archive?: ArchiveSetup;
 }
 
 export function drawSetup(dice: Dice, wanted?: Mode): Setup {
@@ -67,4 +78,21 @@ export function randomSetup(seed: number, mode?: Mode): Setup {
       ? 'shared standby'
       : dice.pick(['from the start', 'from the start', 'later'] as const);
   return { ...setup, auth, hasChangingUsers: true };
+}
+
+/** Returns the setup of a schedule with an archive. Unless a mode is wanted, most have no standby. */
+export function archiveSetup(seed: number, mode?: Mode): Setup {
+  const { auth, ...pair } = randomSetup(seed, mode);
+  const dice = new Dice(Math.imul(~seed, GOLDEN_RATIO) >>> 0);
+  const hasStandby = dice.chance(0.4) || mode !== undefined;
+  const retentionSeconds = dice.pick([40, 40, 30 * 86_400, 0]);
+  return {
+    ...pair,
+    ...(!hasStandby && { mode: 'mirror', source: dice.pick(['raft', 'watch']), instances: 1 }),
+    ...(auth && { auth: auth === 'later' ? auth : 'from the start' }),
+    hasPrefix: false,
+    hasGateways: false,
+    copier: undefined,
+    archive: { hasStandby, retentionSeconds, isLocked: dice.chance(0.25) },
+  };
 }

@@ -1,5 +1,6 @@
 import { dirname } from 'node:path';
 import { required } from '../../../src/base/util/required.ts';
+import { nextDay } from '../archive/accidents.ts';
 import {
   type Action,
   command,
@@ -39,22 +40,39 @@ export const PAIRS = {
   replica: { ...SMALL, mode: 'replica', source: 'raft' },
 } satisfies Record<string, Setup>;
 
-/** The sweep also has pairs with two instances and two gateways. */
+const ALONE = { hasStandby: false, retentionSeconds: 40, isLocked: false };
+const BESIDE = { ...ALONE, hasStandby: true };
+
+export const WITH_ARCHIVES = {
+  archive: { ...PAIRS.mirror, archive: ALONE },
+  'archive-watch': { ...PAIRS.watch, archive: ALONE },
+  'mirror-archive': { ...PAIRS.mirror, archive: BESIDE },
+  'replica-archive': { ...PAIRS.replica, archive: BESIDE },
+} satisfies Record<string, Setup>;
+
+/** The sweep also has pairs with two instances and two gateways, and services with an archive. */
 export const SWEPT_PAIRS = {
   ...PAIRS,
   'mirror-ha': { ...PAIRS.mirror, instances: 2, hasGateways: true },
   'replica-ha': { ...PAIRS.replica, instances: 2, hasGateways: true },
+  ...WITH_ARCHIVES,
 } satisfies Record<string, Setup>;
 
 export type SweptPair = keyof typeof SWEPT_PAIRS;
 
 const SINGLE: readonly SweptPair[] = ['mirror', 'watch', 'replica'];
 const WITH_HA: readonly SweptPair[] = ['mirror-ha', 'replica-ha'];
+const ONLY_ARCHIVES: readonly SweptPair[] = ['archive', 'archive-watch'];
+const BOTH: readonly SweptPair[] = ['mirror-archive', 'replica-archive'];
 
 /** The passive instance has become active by then. */
 const TAKEOVER_MS = 20_000;
 /** The service has restarted and replaced the standby's data by then. */
 const RESYNC_MS = 8_000;
+/** A new timeline has its base and a few slices by then. */
+const SHIPPING_MS = 15_000;
+/** A proof has passed by then, and retention has deleted what it allows. */
+const UPKEEP_MS = 100_000;
 
 interface Situation {
   readonly pairs: readonly SweptPair[];
@@ -85,9 +103,9 @@ const operation = (act: Action, ...before: Action[]): Situation => ({
 });
 
 /** Its revisions then repeat, with other writes. */
-const restoreWithoutBump: Action = async ({ world, judge, archive }) => {
+const restoreWithoutBump: Action = async ({ world, judge, backups }) => {
   const { primary } = world;
-  const { state } = archive.oldestBackupOf(primary);
+  const { state } = backups.oldestBackupOf(primary);
   judge.destroy(primary, () => primary.restore(state, {}));
 };
 const setting: Action = ({ clients }) => clients.writeSetting();
@@ -125,6 +143,17 @@ const takeover: Action = async ({ world }) => {
   throw new Error('no instance is active');
 };
 
+/** Keeps injecting while the archive reacts to a situation. */
+const archived = (
+  pairs: readonly SweptPair[],
+  situation: Situation,
+  ms = SHIPPING_MS,
+): Situation => ({
+  ...situation,
+  pairs,
+  act: inTurn(situation.act, ({ world }) => world.sleep(ms)),
+});
+
 export const SITUATIONS = {
   'first-start': { ...start(writing), prepare: writing },
   restart: start(writing),
@@ -150,6 +179,15 @@ export const SITUATIONS = {
     ...operation(undoSaved, varied, writing, lossyFailover, writing, command('failback')),
     pairs: SINGLE,
   },
+  'archive-first-start': archived(ONLY_ARCHIVES, { ...start(writing), prepare: writing }),
+  'archive-restart': archived(ONLY_ARCHIVES, start(writing)),
+  'archive-gap': archived(ONLY_ARCHIVES, start(writing, outrunLog)),
+  'archive-without-directory': archived(ONLY_ARCHIVES, start(writing, loseDirectory)),
+  'archive-resync': archived(ONLY_ARCHIVES, operation(command('resync'), divergence)),
+  'archive-next-day': archived(['archive'], operation(nextDay), UPKEEP_MS),
+  'archive-failover': archived(BOTH, operation(failover)),
+  'archive-failback': archived(BOTH, operation(command('failback'), failover, writing)),
+  'archive-switchover': archived(BOTH, operation(OPERATIONS.switchover)),
 } satisfies Record<string, Situation>;
 
 export type SituationName = keyof typeof SITUATIONS;

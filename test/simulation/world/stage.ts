@@ -1,5 +1,7 @@
+import { Auditor } from '../archive/auditor.ts';
+import { recoverArchive } from '../archive/recovery.ts';
 import { Administrator } from './administrator.ts';
-import { Archive } from './archive.ts';
+import { Backups } from './backups.ts';
 import { Clients } from './clients.ts';
 import { Copier } from './copier.ts';
 import { installGateways } from './gateways.ts';
@@ -14,10 +16,14 @@ export interface Stage {
   readonly clients: Clients;
   readonly operator: Operator;
   readonly administrator: Administrator;
-  readonly archive: Archive;
+  readonly backups: Backups;
+  /** Only with an archive. */
+  readonly auditor: Auditor | undefined;
   readonly copier: Copier | undefined;
   /** Starts every machine, and returns when the pair replicates from its first primary. */
   launch(): Promise<void>;
+  /** Lets the operator recover the pair and the archive, of which the service may have one or both. */
+  recover(options?: Parameters<Operator['recover']>[0]): Promise<void>;
 }
 
 /** Returns once the primary has some data. */
@@ -26,6 +32,7 @@ export async function openStage(world: World): Promise<Stage> {
   const judge = new Judge(world);
   const clients = new Clients(world, judge);
   world.populate();
+  const auditor = setup.archive && new Auditor(world, setup.archive);
   if (setup.hasGateways) world.gateways.push(...installGateways(world));
   const [, gateway] = world.gateways;
   const copier = setup.copier && gateway && new Copier(world, clients, gateway);
@@ -37,21 +44,28 @@ export async function openStage(world: World): Promise<Stage> {
   clients.start();
   if (setup.hasGateways) world.console.every(500, () => judge.verifyGateways());
   const operator = new Operator(world, judge, clients, administrator, copier);
+  const recover: Stage['recover'] = async options => {
+    if (world.hasStandby) await operator.recover(options);
+    if (auditor) await recoverArchive(stage, auditor);
+  };
   const launch = async (): Promise<void> => {
     for (const machine of [...world.services, ...world.gateways]) machine.start();
     await copier?.start();
     // A new instance's advice includes a failover, for the case that all others are lost.
-    await operator.recover({ followsPrimary: true });
+    await recover({ followsPrimary: true });
     if (setup.hasChangingUsers) void administrator.keepChanging();
   };
-  return {
+  const stage: Stage = {
     world,
     judge,
     clients,
     operator,
     administrator,
     copier,
-    archive: new Archive(world),
+    backups: new Backups(world),
+    auditor,
     launch,
+    recover,
   };
+  return stage;
 }

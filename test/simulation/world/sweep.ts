@@ -3,6 +3,7 @@ import {
   eventsAt,
   type Fault,
   failuresAt,
+  isOfArchive,
   isStep,
   nameOf,
   Repetitions,
@@ -47,11 +48,13 @@ export async function sweep(
     const index = openings.push({ name: nameOf(call), faults }) - 1;
     return index === injection?.call ? injection.fault : undefined;
   });
-  await stage.operator.recover();
+  await stage.recover();
 }
 
 function faultsAt(call: Call, { pair, situation }: SweepCase): Fault[] {
-  const { mode, instances } = SWEPT_PAIRS[pair];
+  const { mode, instances, archive }: Setup = SWEPT_PAIRS[pair];
+  // The pairs without an archive cover the rest.
+  if (archive) return archive.hasStandby && !isOfArchive(call) ? [] : [...failuresAt(call)];
   const events = eventsAt(call, mode === 'replica').filter(event =>
     SITUATIONS[situation].events.includes(event),
   );

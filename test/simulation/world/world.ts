@@ -5,6 +5,7 @@ import type { Environment, Observer } from '../etcd/environment.ts';
 import type { ModelMember } from '../etcd/member.ts';
 import { Host } from '../machine/host.ts';
 import { Network } from '../machine/network.ts';
+import { EPOCH_MS } from '../machine/scheduler.ts';
 import { loginOptions } from './logins.ts';
 import { type Options, Service } from './service.ts';
 import { APP_PREFIX, drawSetup, type Setup } from './setup.ts';
@@ -36,6 +37,8 @@ export class World implements Environment {
   lostSite: ModelCluster | undefined;
   readonly listeners = new Set<Listener>();
   readonly counts = new Map<string, number>();
+  /** Called for each line that a process logs. */
+  onLog: ((text: string, fields: unknown) => void) | undefined;
   readonly isTraced: boolean;
   readonly trace: string[] = [];
   #lastClusterId = 0xd000n;
@@ -61,6 +64,16 @@ export class World implements Environment {
 
   get now(): number {
     return this.console.now;
+  }
+
+  /** What a correct wall clock shows. */
+  get trueMs(): number {
+    return EPOCH_MS + this.network.skippedMs + this.now;
+  }
+
+  /** False for a service that only has an archive. The second cluster is then unused. */
+  get hasStandby(): boolean {
+    return this.setup.archive?.hasStandby ?? true;
   }
 
   get standby(): ModelCluster {
@@ -121,7 +134,7 @@ export class World implements Environment {
       /\/\/[ab]\d/.test(url) && !this.members.some(({ clientUrl }) => clientUrl === url);
     for (const { options } of this.machines)
       for (const name of ['source-endpoints', 'dest-endpoints'])
-        options[name] = (options[name] as string[]).filter(url => !retired(url));
+        options[name] = (options[name] as string[] | undefined)?.filter(url => !retired(url));
   }
 
   /** Gives each a copy of an intact member's directory. */
@@ -186,12 +199,10 @@ export class World implements Environment {
       members.map(({ clientUrl }) => clientUrl),
     );
     return {
-      mode,
       source,
       'source-endpoints': hasOneEndpoint ? atSource.slice(0, 1) : atSource,
-      'dest-endpoints': atDestination,
+      ...(this.hasStandby && { mode, 'dest-endpoints': atDestination, 'after-promote': true }),
       ...loginOptions(this.setup),
-      'after-promote': true,
       'http-listen': `${host}:9380`,
       'http-token-file': '/token',
       ...(source === 'raft' && { join: true, 'listen-peer-urls': `http://${host}:2390` }),

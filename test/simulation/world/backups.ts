@@ -13,7 +13,7 @@ export interface Backup {
 }
 
 /** The backups that accidents go back to. The judge does not count them as copies of a write. */
-export class Archive {
+export class Backups {
   readonly #world: World;
   readonly #backups = new Map<ModelCluster, Backup[]>();
   readonly #disks = new Map<Service, Disk[]>();

@@ -1,0 +1,317 @@
+import { inspect } from 'node:util';
+import { required } from '../../../src/base/util/required.ts';
+import type { ArchiveStatus, Period } from '../../../src/history/archive/status.ts';
+import { recipientOf } from '../edge/age.ts';
+import type { AppliedState } from '../etcd/applied-state.ts';
+import { decodeDatabase } from '../etcd/database.ts';
+import { ALL_KEYS } from '../etcd/store/store.ts';
+import { StoredFile } from '../machine/disk.ts';
+import { shown } from '../world/ledger.ts';
+import type { Outcome } from '../world/process.ts';
+import { Service } from '../world/service.ts';
+import { APP_PREFIX, ARCHIVE_URL, type ArchiveSetup } from '../world/setup.ts';
+import type { World } from '../world/world.ts';
+import { Chronicle, type Version } from './chronicle.ts';
+import { findClearText } from './clear-text.ts';
+import { StoreServer } from './store-server.ts';
+
+const IDENTITY = 'AGE-SECRET-KEY-1AUDITOR';
+const IDENTITY_FILE = '/key.txt';
+const OUT = '/restored.db';
+const POLL_MS = 7_000;
+/** How much older than its time a restored state may be: the service takes that long to notice silence. */
+const LAG_MS = 5_000;
+/** How much newer it may be. A base has the time at which it was requested. */
+const LEAD_MS = 1_000;
+/** How many times in each period, and how many figures for the loss, one audit tries. */
+const SAMPLES = 2;
+
+/** A status's figure for the loss, with the bucket as it was then. */
+interface LossClaim {
+  readonly url: string;
+  /** By the true clock, the moment up to which that bucket must have every write. */
+  readonly reachesMs: number;
+}
+
+interface Restored {
+  readonly what: string;
+  readonly clusterId: string;
+  readonly timeline: number;
+  readonly state: AppliedState;
+}
+
+/**
+ * The archive's judge. It collects what `status` claims, and restores that on a machine which has only
+ * the URL and the key. It knows nothing about the archive's format.
+ */
+export class Auditor {
+  readonly store: StoreServer;
+  readonly #world: World;
+  readonly #retentionMs: number;
+  readonly #chronicle: Chronicle;
+  readonly #machine: Service;
+  /** For each timeline, the widest span that has been claimed. */
+  readonly #periods = new Map<number, Period>();
+  readonly #losses: LossClaim[] = [];
+  /** The errors that the services' clocks have had, and 0. */
+  readonly #clockErrors = [0];
+  /** The keys of rehearsals that the operator has accepted at the primary. */
+  readonly #accepted = new Set<string>();
+
+  constructor(world: World, { isLocked, retentionSeconds, hasStandby }: ArchiveSetup) {
+    this.#world = world;
+    this.#retentionMs = 1_000 * retentionSeconds || Infinity;
+    this.store = new StoreServer(world, isLocked);
+    this.#chronicle = new Chronicle(world);
+    this.#machine = new Service(world, 'auditor', undefined, { 'data-dir': undefined });
+    this.#machine.isUp = true;
+    this.#machine.disk.put(IDENTITY_FILE, IDENTITY);
+    for (const { options } of world.services)
+      Object.assign(options, {
+        archive: ARCHIVE_URL,
+        'archive-recipient': [recipientOf(IDENTITY)],
+        'archive-retention': `${retentionSeconds}s`,
+      });
+    world.onLog = (text, fields) => {
+      // A pair's own messages may name a key.
+      if (hasStandby && !/archive/i.test(text)) return;
+      const clear = findClearText(`${text} ${inspect(fields)}`);
+      if (clear !== undefined) world.network.scheduler.stop(new Error(`"${text}" logs ${clear}`));
+    };
+    world.console.every(POLL_MS, () => {
+      for (const service of world.services) if (service.running?.isUp) void this.poll(service);
+    });
+  }
+
+  /** Returns what a service says about the archive, and holds it to that. */
+  async poll(service: Service): Promise<ArchiveStatus | undefined> {
+    const askedMs = this.#world.trueMs;
+    const { exitCode, stdout } = await service.run(['status', '--json']);
+    const status: ArchiveStatus | undefined =
+      exitCode === 0 ? JSON.parse(stdout).archive : undefined;
+    if (status === undefined) return undefined;
+    this.#world.log(service, `archive: ${JSON.stringify(status)}`);
+    for (const period of status.periods ?? []) this.#claim(period);
+    if (status.loss_seconds !== undefined)
+      this.#losses.push({
+        url: this.store.copy(),
+        reachesMs: askedMs - 1_000 * status.loss_seconds,
+      });
+    return status;
+  }
+
+  /** A time in the archive may be off by that much from now on. */
+  setClock(service: Service, errorMs: number): void {
+    service.clockErrorMs = errorMs;
+    this.#clockErrors.push(errorMs);
+  }
+
+  /** Call this when something other than etcd-syncer has changed the bucket. */
+  forgetClaims(): void {
+    this.#periods.clear();
+    this.#losses.length = 0;
+  }
+
+  /** Runs a command that reads the archive. */
+  run(args: readonly string[], url = ARCHIVE_URL): Promise<Outcome> {
+    return this.#machine.run([...args, `--archive=${url}`, `--archive-identity=${IDENTITY_FILE}`]);
+  }
+
+  /** Throws unless the archive has what has been claimed. */
+  async audit(): Promise<void> {
+    const { dice, trueMs } = this.#world;
+    const url = this.store.copy();
+    for (const period of [...this.#periods.values()])
+      await this.#verifyPeriod(url, period, trueMs - this.#retentionMs + this.#spread.behindMs);
+    const losses = this.#losses.splice(0);
+    for (const claim of [...losses.splice(-1), ...dice.shuffled(losses).slice(0, SAMPLES)])
+      await this.#verifyLoss(claim);
+    this.#world.note('archive audited');
+  }
+
+  /** Returns the revision that a restore without a target gives now. Throws unless it is the primary's. */
+  async newestRevision(): Promise<number> {
+    const restored = await this.#mustRestore(this.store.copy(), []);
+    const { cluster, era } = this.#match(restored, -Infinity, Infinity);
+    const { primary } = this.#world;
+    return cluster === primary && era === primary.era ? restored.state.store.revision : 0;
+  }
+
+  get #spread(): { readonly aheadMs: number; readonly behindMs: number } {
+    return { aheadMs: Math.max(...this.#clockErrors), behindMs: -Math.min(...this.#clockErrors) };
+  }
+
+  #claim(period: Period): void {
+    const known = this.#periods.get(period.timeline) ?? period;
+    if (known.cluster_id !== period.cluster_id)
+      throw new Error(`timeline ${period.timeline} has been claimed for two clusters`);
+    const widest = known.from <= period.from ? known : period;
+    this.#periods.set(period.timeline, {
+      ...widest,
+      to: known.to > period.to ? known.to : period.to,
+    });
+  }
+
+  /** Restores both ends and a few times between them. `history` has to list every write in between. */
+  async #verifyPeriod(url: string, period: Period, oldestMs: number): Promise<void> {
+    const { dice, trueMs } = this.#world;
+    const [fromMs, toMs] = [Math.max(Date.parse(period.from), oldestMs), Date.parse(period.to)];
+    if (fromMs > toMs) return;
+    // The program refuses times that the future of a wrong clock has left.
+    const { aheadMs, behindMs } = this.#spread;
+    const verify = (timeMs: number) =>
+      toMs > trueMs
+        ? this.#verifyEnd(url, period, timeMs === toMs)
+        : this.#verifyTime(url, period, timeMs, [timeMs - aheadMs, timeMs + behindMs]);
+    const [first, last] = [await verify(fromMs), await verify(toMs)];
+    for (let left = toMs > trueMs ? 0 : SAMPLES; left > 0; left -= 1)
+      await verify(fromMs + dice.roll(toMs - fromMs + 1));
+    if (first && last) await this.#verifyWrites(url, period, first, last);
+  }
+
+  async #verifyEnd(url: string, period: Period, isLast: boolean): Promise<Version | undefined> {
+    const mayHaveExpired = Date.parse(period.from) < this.#world.trueMs - this.#retentionMs;
+    if (!isLast && mayHaveExpired) return undefined;
+    const revision = isLast ? 'latest' : period.from_revision;
+    const target = [`--timeline=${period.timeline}`, `--revision=${revision}`];
+    return this.#match(await this.#mustRestore(url, target), -Infinity, Infinity, period.source);
+  }
+
+  /** @param trueSpan what the true time may have been */
+  async #verifyTime(
+    url: string,
+    period: Period,
+    timeMs: number,
+    [earliestMs, latestMs]: readonly [number, number],
+  ): Promise<Version | undefined> {
+    const at = (time: string): string[] => [`--time=${time}`];
+    const target = at(new Date(timeMs).toISOString());
+    const outcome = await this.#restore(url, target);
+    // The service has the writes of its outages, but not their times.
+    const nearest = /not their times.*can be restored: (.+)\.$/m.exec(outcome.stderr)?.[1];
+    if (nearest !== undefined) {
+      this.#world.note('time refused in an outage');
+      for (const time of nearest.split(' and ')) await this.#mustRestore(url, at(time));
+      return undefined;
+    }
+    const restored = await this.#read(target, outcome);
+    const version = this.#match(restored, earliestMs - LAG_MS, latestMs + LEAD_MS, period.source);
+    // Where one timeline continues another, either may give the moment that they share.
+    return restored.timeline === period.timeline ? version : undefined;
+  }
+
+  async #verifyWrites(url: string, period: Period, first: Version, last: Version): Promise<void> {
+    let { revision } = first.state.store;
+    const range = `--revisions=${revision + 1}..${last.state.store.revision}`;
+    const expected: string[] = [];
+    for (const { state } of this.#chronicle.between(first, last)) {
+      for (const { kv, ...row } of state.store.rowsAfter(revision))
+        if (kv.key.startsWith(APP_PREFIX))
+          expected.push(
+            `${row.revision} ${shown(kv.key)}=${shown(row.isTombstone ? undefined : kv.value)}`,
+          );
+      revision = state.store.revision;
+    }
+    if (expected.length === 0) return;
+    const selection = [`--timeline=${period.timeline}`, range, `--prefix=${APP_PREFIX}`];
+    const { exitCode, stdout, stderr } = await this.run(
+      ['history', '--json', '--values', ...selection],
+      url,
+    );
+    if (exitCode !== 0) throw new Error(`history ${selection.join(' ')} has failed: ${stderr}`);
+    const listed = new Set(stdout.trim().split('\n').flatMap(writeIn));
+    const missing = expected.find(write => !listed.delete(write));
+    if (missing !== undefined) throw new Error(`timeline ${period.timeline} lacks ${missing}`);
+    if (listed.size > 0) throw new Error(`timeline ${period.timeline} has invented ${[...listed]}`);
+  }
+
+  async #verifyLoss({ url, reachesMs }: LossClaim): Promise<void> {
+    let outcome = await this.#restore(url, []);
+    // While the newest timeline has no base, the operator has to ask for the one before it.
+    const target = /--timeline=\d+/.exec(outcome.exitCode === 0 ? '' : outcome.stderr) ?? [];
+    if (target.length > 0) outcome = await this.#restore(url, target);
+    const { aheadMs, behindMs } = this.#spread;
+    const restored = await this.#read([`from ${url}`], outcome);
+    this.#match(restored, reachesMs - LAG_MS - aheadMs - behindMs, Infinity);
+  }
+
+  #restore(url: string, target: readonly string[]): Promise<Outcome> {
+    return this.run(['restore', ...target, `--out=${OUT}`, '--json'], url);
+  }
+
+  async #mustRestore(url: string, target: readonly string[]): Promise<Restored> {
+    return await this.#read(target, await this.#restore(url, target));
+  }
+
+  async #read(target: readonly string[], { exitCode, stdout, stderr }: Outcome): Promise<Restored> {
+    const what = ['restore', ...target].join(' ');
+    const { disk } = this.#machine;
+    const file = disk.entries.get(OUT);
+    if (exitCode !== 0 || !(file instanceof StoredFile))
+      throw new Error(`${what} has failed, although the status has claimed it: ${stderr}`);
+    disk.remove(OUT);
+    const { cluster_id: clusterId, timeline } = JSON.parse(stdout);
+    const state = await decodeDatabase(file.contents);
+    this.#world.note('restored', this.#machine, `${what}: revision ${state.store.revision}`);
+    this.#verifyNoRehearsal(state);
+    return { what, clusterId, timeline, state };
+  }
+
+  #verifyNoRehearsal({ store }: AppliedState): void {
+    const world = this.#world;
+    const tests = { key: `${APP_PREFIX}test/`, rangeEnd: `${APP_PREFIX}test0` };
+    for (const { key } of world.stateOf(world.primary).store.range(tests)) this.#accepted.add(key);
+    const leaked = store.range(tests).find(({ key }) => !this.#accepted.has(key));
+    if (leaked !== undefined) throw new Error(`the archive has ${leaked.key} from a rehearsal`);
+  }
+
+  /** Returns the version that was restored. Throws unless the cluster has had it between those times. */
+  #match(restored: Restored, fromMs: number, untilMs: number, source?: Period['source']): Version {
+    const { what, clusterId, timeline, state } = restored;
+    const isExact = (source ?? this.#periods.get(timeline)?.source) === 'raft';
+    const [contents, { revision }] = [contentsOf(state, isExact), state.store];
+    const all = this.#chronicle
+      .during(clusterId, -Infinity, Infinity)
+      .filter(each => each.state.store.revision === revision);
+    const equal = all.filter(each => contentsOf(each.state, isExact).join() === contents.join());
+    const timely = equal.findLast(each => each.untilMs >= fromMs && each.fromMs <= untilMs);
+    if (timely !== undefined) return timely;
+    const gave = `${what} gives revision ${revision} of ${clusterId}`;
+    if (all.length === 0) throw new Error(`${gave}, which that cluster has never had`);
+    if (equal.length === 0) {
+      const real = contentsOf(required(all.at(-1), 'a version').state, isExact);
+      const differing = new Set(real).symmetricDifference(new Set(contents));
+      throw new Error(
+        `${gave} with other data: ${[...differing].slice(0, 4).map(shown).join(', ')}`,
+      );
+    }
+    const { fromMs: beganMs, untilMs: endedMs } = required(equal.at(-1), 'a version');
+    throw new Error(
+      endedMs < fromMs
+        ? `${gave}, which is ${fromMs - endedMs} ms too old`
+        : `${gave}, which is ${beganMs - untilMs} ms too new`,
+    );
+  }
+}
+
+/** @param isExact false for a watch, which polls the leases without keys, the users and the roles */
+function contentsOf({ store, leases, auth }: AppliedState, isExact: boolean): string[] {
+  const keys = store.range(ALL_KEYS).map(kv => {
+    const lease = kv.lease === 0n ? '' : `${kv.lease}/${leases.has(kv.lease)}`;
+    return `${kv.createRevision} ${kv.modRevision} ${kv.version} ${lease} ${kv.key}=${kv.value}`;
+  });
+  if (!isExact) return keys;
+  const others = [
+    ...[...leases.values()].map(({ id, ttl }) => `lease ${id} ${ttl}`),
+    ...[...auth.users].map(([name, { hash, roles }]) => `user ${name} ${roles} ${hash}`),
+    ...[...auth.roles.keys()].map(name => `role ${name}`),
+  ];
+  return [...keys, ...others.sort(), `auth ${auth.isEnabled}`];
+}
+
+/** Describes the write in a line of `history --json`, if it has one. */
+function writeIn(line: string): string[] {
+  const { type, revision, key_base64: key, value_base64: value } = JSON.parse(line);
+  if (type !== 'put' && type !== 'delete') return [];
+  return [`${revision} ${shown(atob(key))}=${shown(type === 'put' ? atob(value) : undefined)}`];
+}
