@@ -1,0 +1,227 @@
+import { createHash } from 'node:crypto';
+import { pMapIterable } from 'p-map';
+import { SyncerError } from '../../../base/errors/errors.ts';
+import { startTask } from '../../../base/tasks.ts';
+import { required } from '../../../base/util/required.ts';
+import type { Catalog } from '../catalog.ts';
+import { damagedObject } from '../format/errors.ts';
+import type { Damage, SliceHeader } from '../format/header.ts';
+import { type ArchivedBase, baseName, sliceName } from '../format/names.ts';
+import { listBases, listSlices, readHeader, readSlice } from '../objects.ts';
+import type { Store } from '../stores/store.ts';
+import { firstNeededBy, hasDamagedSlice, intactBases, provenBase, withDamage } from './damage.ts';
+
+const READS_IN_FLIGHT = 4;
+const MAX_FAULTS = 20;
+/** A joined slice names a predecessor up to this far back. */
+const KEPT_HEADERS = 1_025;
+
+export interface ObjectCounts {
+  slices_listed: number;
+  slices_read: number;
+  bases_listed: number;
+  bases_read: number;
+  bytes_read: number;
+}
+
+export interface CheckedObjects extends Readonly<ObjectCounts> {
+  /** The first few. Damage that the newest header already records is not among them. */
+  readonly faults: readonly { readonly object: string; readonly reason: string }[];
+  /** That header's list, with all that was found. */
+  readonly damaged: readonly Damage[];
+  /** When the newest slice was stored, by the store's clock. */
+  readonly newestStoredMs: number;
+}
+
+/** Returns the slice from which on the service's proofs may not have read the objects. */
+export function firstUnproven(catalog: Catalog): number {
+  const base = provenBase(catalog);
+  return base === undefined ? 1 : firstNeededBy(base);
+}
+
+/**
+ * Checks without the key that the store has what the catalog claims. Throws ARCHIVE_STORE if a request
+ * fails, since that proves neither outcome.
+ *
+ * @param readFrom this slice, later ones and the bases that they announce are read. Others are only listed.
+ */
+export async function checkObjects(
+  store: Store,
+  catalog: Catalog,
+  { readFrom }: { readonly readFrom: number },
+  signal: AbortSignal,
+): Promise<CheckedObjects> {
+  return await new ObjectCheck(store, catalog, signal).run(readFrom);
+}
+
+class ObjectCheck {
+  readonly #store: Store;
+  readonly #catalog: Catalog;
+  readonly #head: SliceHeader;
+  readonly #signal: AbortSignal;
+  readonly #headers = new Map<number, SliceHeader>();
+  readonly #faults: CheckedObjects['faults'][number][] = [];
+  readonly #counts: ObjectCounts = {
+    slices_listed: 0,
+    slices_read: 0,
+    bases_listed: 0,
+    bases_read: 0,
+    bytes_read: 0,
+  };
+  #damaged: readonly Damage[];
+  #newestStoredMs = 0;
+
+  constructor(store: Store, catalog: Catalog, signal: AbortSignal) {
+    this.#store = store;
+    this.#catalog = catalog;
+    this.#head = required(catalog.ends.at(-1), "the archive's newest slice");
+    this.#signal = signal;
+    this.#damaged = this.#head.damaged ?? [];
+  }
+
+  async run(readFrom: number): Promise<CheckedObjects> {
+    const listed = await this.#listSlices();
+    await this.#readSlices(listed.filter(number => number >= readFrom));
+    await this.#checkBases(readFrom);
+    return {
+      ...this.#counts,
+      faults: this.#faults,
+      damaged: this.#damaged,
+      newestStoredMs: this.#newestStoredMs,
+    };
+  }
+
+  /** Returns the numbers of those that exist, and are not known to be damaged. */
+  async #listSlices(): Promise<number[]> {
+    const { oldest, number: newest } = this.#head;
+    const numbers: number[] = [];
+    let expected = oldest;
+    for await (const { number, storedMs } of listSlices(this.#store, oldest - 1, this.#signal)) {
+      if (number > newest) break;
+      await this.#missing(expected, number - 1);
+      expected = number + 1;
+      this.#newestStoredMs = storedMs;
+      if (!hasDamagedSlice(this.#damaged, number)) numbers.push(number);
+    }
+    await this.#missing(expected, newest);
+    this.#counts.slices_listed = numbers.length;
+    return numbers;
+  }
+
+  async #missing(from: number, last: number): Promise<void> {
+    let first = from;
+    while (first <= last && hasDamagedSlice(this.#damaged, first)) first += 1;
+    if (first > last) return;
+    const reason = first === last ? 'is missing' : `is missing, as are those up to ${last}`;
+    await this.#sliceFault(first, last, damagedObject(sliceName(first), reason));
+  }
+
+  async #readSlices(numbers: readonly number[]): Promise<void> {
+    using task = startTask("checking the archive's slices");
+    const read = async (number: number): Promise<[number, SliceHeader | SyncerError]> => {
+      const slice = await orDamage(readSlice(this.#store, number, this.#signal));
+      if (slice instanceof SyncerError) return [number, slice];
+      this.#counts.bytes_read += slice.bytes.length;
+      return [number, slice.header];
+    };
+    const reads = pMapIterable(numbers, read, { concurrency: READS_IN_FLIGHT });
+    for await (const [number, header] of reads) {
+      this.#signal.throwIfAborted();
+      this.#counts.slices_read += 1;
+      task.advance(1);
+      if (header instanceof SyncerError) await this.#sliceFault(number, number, header);
+      else await this.#checkChain(header);
+    }
+  }
+
+  async #checkChain(header: SliceHeader): Promise<void> {
+    const { number, first, began } = header;
+    const fault = (from: number, reason: string): Promise<void> =>
+      this.#sliceFault(from, number, damagedObject(sliceName(number), reason));
+    // The end of a timeline is unknown to the catalog only if it is damaged.
+    const end = this.#catalog.ends.find(each => each.began <= number && number <= each.number);
+    if (end !== undefined && header.cluster !== end.cluster)
+      return await fault(number, `belongs to another cluster, ${header.cluster.toString(16)}`);
+    if (end?.number === number && header.id !== end.id)
+      return await fault(number, 'has been replaced');
+    this.#headers.set(number, header);
+    this.#headers.delete(number - KEPT_HEADERS);
+    if (first === began && header.previous === undefined) return;
+    const previous = await this.#headerOf(first - 1);
+    if (previous === undefined) return;
+    // Either of the two may be the foreign one.
+    if (header.previous !== previous.id || (first > began && header.after !== previous.last))
+      await fault(first - 1, `does not follow ${sliceName(first - 1)}`);
+  }
+
+  async #checkBases(readFrom: number): Promise<void> {
+    const listed = await listBases(this.#store, this.#signal);
+    const sizes = new Map(listed.map(({ name, bytes }) => [name, bytes]));
+    for (const base of intactBases(this.#catalog)) {
+      const { announcer, timeMs } = base;
+      const name = baseName(base);
+      const reason = await this.#whyBroken(base, sizes.get(name), announcer >= readFrom);
+      if (reason === undefined) continue;
+      const damage: Damage = { first: announcer, last: announcer, intact_ms: timeMs };
+      this.#add(damagedObject(name, reason), { ...damage, only_base: true });
+    }
+  }
+
+  async #whyBroken(
+    base: ArchivedBase,
+    listedBytes: number | undefined,
+    reads: boolean,
+  ): Promise<string | undefined> {
+    if (listedBytes === undefined) return 'is missing';
+    this.#counts.bases_listed += 1;
+    const name = baseName(base);
+    const announcer = await this.#headerOf(base.announcer);
+    // The damage to that slice rules the base out.
+    if (announcer === undefined) return undefined;
+    if (announcer.base?.name !== name) return `is not announced by ${sliceName(base.announcer)}`;
+    const { bytes, sha256 } = announcer.base;
+    if (listedBytes !== bytes) return `has ${listedBytes} bytes instead of ${bytes}`;
+    if (!reads || (await this.#checksumOf(name, bytes)) === sha256) return undefined;
+    return 'has been altered: its checksum does not match';
+  }
+
+  async #checksumOf(name: string, bytes: number): Promise<string> {
+    using task = startTask("checking the archive's base", 'bytes', bytes);
+    const hash = createHash('sha256');
+    for await (const chunk of (await this.#store.read(name, this.#signal, bytes + 1)) ?? []) {
+      hash.update(chunk);
+      task.advance(chunk.length);
+      this.#counts.bytes_read += chunk.length;
+    }
+    this.#counts.bases_read += 1;
+    return hash.digest('hex');
+  }
+
+  /** Returns undefined if the slice has expired or is damaged. New damage is recorded. */
+  async #headerOf(number: number): Promise<SliceHeader | undefined> {
+    if (number < this.#head.oldest || hasDamagedSlice(this.#damaged, number)) return undefined;
+    const header =
+      this.#headers.get(number) ?? (await orDamage(readHeader(this.#store, number, this.#signal)));
+    if (!(header instanceof SyncerError)) return header;
+    await this.#sliceFault(number, number, header);
+    return undefined;
+  }
+
+  async #sliceFault(first: number, last: number, error: SyncerError): Promise<void> {
+    const intact_ms = (await this.#headerOf(first - 1))?.time_ms ?? 0;
+    this.#add(error, { first, last, intact_ms });
+  }
+
+  #add({ details, message }: SyncerError, damage: Damage): void {
+    this.#damaged = withDamage(this.#damaged, damage);
+    if (this.#faults.length < MAX_FAULTS)
+      this.#faults.push({ object: String(details.object), reason: message });
+  }
+}
+
+function orDamage<T>(reading: Promise<T>): Promise<T | SyncerError> {
+  return reading.catch((error: unknown) => {
+    if (error instanceof SyncerError && error.code === 'ARCHIVE_DAMAGED') return error;
+    throw error;
+  });
+}

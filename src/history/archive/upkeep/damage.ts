@@ -1,0 +1,53 @@
+import { type Catalog, intactBasesOf } from '../catalog.ts';
+import type { Damage } from '../format/header.ts';
+import type { ArchivedBase } from '../format/names.ts';
+
+/* Maintains the headers' list of damage, and answers what it leaves intact. Pure. */
+
+/** Keeps a header within its size limit. */
+const MAX_SPANS = 16;
+
+/** Joins spans that touch. If too many remain, it joins the oldest, which only claims less. */
+export function withDamage(known: readonly Damage[], added: Damage): Damage[] {
+  const spans: Damage[] = [];
+  for (const span of [...known, added].sort((a, b) => a.first - b.first)) {
+    const before = spans.at(-1);
+    const touches = before && !before.only_base && !span.only_base && span.first <= before.last + 1;
+    if (touches) spans.splice(-1, 1, joined(before, span));
+    else spans.push(span);
+  }
+  const [oldest, next, ...rest] = spans;
+  return oldest && next && spans.length > MAX_SPANS ? [joined(oldest, next), ...rest] : spans;
+}
+
+function joined({ first, last, intact_ms }: Damage, later: Damage): Damage {
+  return { first, last: Math.max(last, later.last), intact_ms };
+}
+
+export function hasDamagedSlice(damaged: readonly Damage[], from: number, to = from): boolean {
+  return damaged.some(({ first, last, only_base }) => !only_base && first <= to && last >= from);
+}
+
+/** Oldest first, through all timelines. */
+export function intactBases(catalog: Catalog): ArchivedBase[] {
+  return catalog.ends.flatMap(end => intactBasesOf(catalog, end));
+}
+
+/** Returns the base from which the newest moment is restored, unless damage prevents that. */
+export function currentBase(catalog: Catalog): ArchivedBase | undefined {
+  const head = catalog.ends.at(-1);
+  const base = head && intactBasesOf(catalog, head).at(-1);
+  if (head === undefined || base === undefined) return undefined;
+  return hasDamagedSlice(head.damaged ?? [], base.announcer, head.number) ? undefined : base;
+}
+
+/** Returns the base that the latest proof has stored, or else the one that it began with. */
+export function provenBase(catalog: Catalog): ArchivedBase | undefined {
+  const provenMs = catalog.ends.at(-1)?.proven_ms ?? Number.NEGATIVE_INFINITY;
+  return intactBases(catalog).findLast(({ timeMs }) => timeMs <= provenMs);
+}
+
+/** A base needs its announcer, and the slices with its later entries. */
+export function firstNeededBy({ announcer, firstSlice }: ArchivedBase): number {
+  return Math.min(announcer, firstSlice);
+}

@@ -1,0 +1,68 @@
+import type { Catalog } from '../catalog.ts';
+import { baseName } from '../format/names.ts';
+import { listBases, listSlices } from '../objects.ts';
+import type { Store } from '../stores/store.ts';
+import { firstNeededBy, intactBases } from './damage.ts';
+
+/*
+ * Retention first records in a header which slice is the oldest, so that nothing claims or reads what is
+ * about to go. Then it deletes the bases before that, and then the slices, each from the oldest on. So
+ * wherever it stops, every base that is left has its slices.
+ */
+
+/** What is earlier than both has outlived the retention. One wrong clock therefore destroys nothing. */
+export interface Cutoffs {
+  /** By the service's running time, for the moment that a base has. */
+  readonly ownMs: number;
+  /** By the store's clock, for the time at which it was stored. */
+  readonly storeMs: number;
+}
+
+/**
+ * Returns the first slice that the newest expired base needs, since that base restores the oldest moment
+ * within the retention. Returns undefined if no base has expired.
+ *
+ * @param proven a catalog whose objects have just been checked
+ */
+export async function findOldestNeeded(
+  store: Store,
+  proven: Catalog,
+  { ownMs, storeMs }: Cutoffs,
+  signal: AbortSignal,
+): Promise<number | undefined> {
+  const expired = intactBases(proven).filter(({ timeMs }) => timeMs < ownMs);
+  if (expired.length === 0) return undefined;
+  const listed = await listBases(store, signal);
+  const old = listed.filter(({ storedMs, isDeleted }) => storedMs < storeMs && !isDeleted);
+  const names = new Set(old.map(({ name }) => name));
+  const base = expired.findLast(each => names.has(baseName(each)));
+  return base && firstNeededBy(base);
+}
+
+/** Stops at the first refusal, so a store that allows no deletes is asked only once. */
+export async function deleteBefore(
+  store: Store,
+  oldest: number,
+  signal: AbortSignal,
+): Promise<{ readonly deleted: number; readonly isRefused: boolean }> {
+  let deleted = 0;
+  for await (const name of namesBefore(store, oldest, signal)) {
+    if ((await store.delete(name, signal)) === 'refused') return { deleted, isRefused: true };
+    deleted += 1;
+  }
+  return { deleted, isRefused: false };
+}
+
+/** A versioned bucket goes on listing what was deleted, until its lifecycle rule removes that. */
+async function* namesBefore(
+  store: Store,
+  oldest: number,
+  signal: AbortSignal,
+): AsyncGenerator<string> {
+  for (const base of await listBases(store, signal))
+    if (firstNeededBy(base) < oldest && !base.isDeleted) yield base.name;
+  for await (const { number, name, isDeleted } of listSlices(store, 0, signal)) {
+    if (number >= oldest) return;
+    if (!isDeleted) yield name;
+  }
+}
