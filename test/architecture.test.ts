@@ -29,6 +29,7 @@ const FOLDERS = [
   'server',
   'preflight',
   'learner',
+  'watch',
   'old-source',
   'undo-saved',
   'check',

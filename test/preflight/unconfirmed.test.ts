@@ -11,7 +11,7 @@ import { TlsSource } from '../../src/base/tls/tls.ts';
 import { contextOf } from '../../src/config/context.ts';
 import { loadConfig } from '../../src/config/load.ts';
 import { etcdserverpb as pb } from '../../src/etcd/wire/generated/rpc.js';
-import { watchPreflight } from '../../src/mirror/sources/watch/watch-checks.ts';
+import { watchPreflight } from '../../src/watch/watch-checks.ts';
 import { checkServerCertificates } from '../../src/preflight/certificate-expiry.ts';
 import { checkMembers } from '../../src/preflight/members.ts';
 import type { SourcePreflightOptions } from '../../src/preflight/options.ts';

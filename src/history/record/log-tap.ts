@@ -19,6 +19,8 @@ const COMMIT_MS = 500;
 
 /** A log to record, and the source that fills it. */
 export interface RecordedLog extends Pick<Storage, 'log' | 'snapshots' | 'settled'> {
+  /** Set for a log that src/watch/record fills. */
+  readonly kind?: 'watch';
   readonly clusterId: bigint;
   /** In seconds. */
   readonly minLeaseTtl: number;
@@ -220,13 +222,18 @@ export class LogTap implements LogObserver {
   }
 
   async #create(newest: TimelineFolder | undefined): Promise<string> {
-    const { clusterId, minLeaseTtl } = this.source;
+    const { kind, clusterId, minLeaseTtl } = this.source;
     const replacesNewest = newest !== undefined && !hasSnapshot(newest);
     if (replacesNewest) await rm(newest.dir, { recursive: true, force: true });
     const id = (newest?.id ?? 0) + (replacesNewest ? 0 : 1);
     const dir = pathOf.timeline(this.#root, id, clusterId);
     await makeDirectory(dir);
-    await factsFile(dir).write({ min_lease_ttl: minLeaseTtl, eras: [], readings: [] });
+    await factsFile(dir).write({
+      ...(kind && { source: kind }),
+      min_lease_ttl: minLeaseTtl,
+      eras: [],
+      readings: [],
+    });
     return dir;
   }
 

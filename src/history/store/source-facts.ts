@@ -4,8 +4,12 @@ import { NATURAL } from '../../base/util/stored-json.ts';
 import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 
 const FORMAT = 1;
+/** A release that knows only etcd's own entries would replay a watch's incorrectly. */
+const WATCH_FORMAT = 2;
 
 export const FACTS = z.object({
+  /** Set if the entries were composed from a watch's events (src/watch/record), and are not etcd's own. */
+  source: z.literal('watch').optional(),
   /** In seconds. */
   min_lease_ttl: NATURAL,
   /** The members' etcd versions, each with the last entry before they were seen. Oldest first. */
@@ -26,12 +30,16 @@ export function factsFile(dir: string): AtomicFile<SourceFacts> {
   return new AtomicFile(join(dir, 'timeline.json'), {
     parse: text => {
       const stored = JSON.parse(text);
-      const facts = stored?.format === FORMAT ? FACTS.safeParse(stored).data : undefined;
+      const facts = stored?.format === formatOf(stored) ? FACTS.safeParse(stored).data : undefined;
       if (facts === undefined) throw new Error(`it is not a timeline of format ${FORMAT}`);
       return facts;
     },
-    print: facts => `${JSON.stringify({ format: FORMAT, ...facts })}\n`,
+    print: facts => `${JSON.stringify({ format: formatOf(facts), ...facts })}\n`,
   });
+}
+
+function formatOf(facts: Pick<SourceFacts, 'source'> | null): number {
+  return facts?.source === 'watch' ? WATCH_FORMAT : FORMAT;
 }
 
 export interface Observation {

@@ -11,7 +11,7 @@ import { targetPages } from '../../etcd/paging/key-pages.ts';
 import type { SeedingPreview } from '../../modes/commands.ts';
 import type { Ownership } from '../../ownership/ownership.ts';
 import { renamedAuth } from '../../ownership/renamed-auth.ts';
-import { authDifference } from '../writer/auth/auth-difference.ts';
+import { authDifference } from '../../ownership/auth-difference.ts';
 import type { ConfirmedState } from '../writer/leases/lease-recovery.ts';
 import { difference } from '../writer/planner/difference.ts';
 import { statePages } from '../writer/state-pages.ts';

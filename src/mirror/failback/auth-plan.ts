@@ -6,7 +6,7 @@ import { readAuth } from '../../etcd/client/read-auth.ts';
 import { AuthScope } from '../../ownership/auth-scope.ts';
 import { type AuthRules, deletedByFailback } from '../../ownership/ownership.ts';
 import { renamedAuth } from '../../ownership/renamed-auth.ts';
-import { authDifference } from '../writer/auth/auth-difference.ts';
+import { authDifference } from '../../ownership/auth-difference.ts';
 import { namesOf, nameText, userSubject } from '../writer/auth/auth-subject.ts';
 import { findPairs } from '../writer/auth/other-pairs.ts';
 import { findReviews, type Reason } from '../writer/auth/reviews.ts';

@@ -1,8 +1,8 @@
 import type { Config } from '../../config/options.ts';
+import { checkWatchAlternative } from '../../watch/watch-checks.ts';
 import type { Source } from '../source-api/source.ts';
 import { raftSource } from './raft/source.ts';
 import { wasWatched } from './watch/open-watch.ts';
-import { checkWatchAlternative } from './watch/watch-checks.ts';
 import { watchSource } from './watch/source.ts';
 import { zookeeperSource } from './zookeeper/source.ts';
 

@@ -13,7 +13,7 @@ import {
   ownershipOf,
 } from '../../ownership/ownership.ts';
 import { renamedAuth } from '../../ownership/renamed-auth.ts';
-import { authDifference } from './auth/auth-difference.ts';
+import { authDifference } from '../../ownership/auth-difference.ts';
 import { pickAuth, readNamedAuth } from './auth/scoped-changes.ts';
 import type { GuardedCommits } from './guarded-commits.ts';
 import type { ConfirmedState, LeaseRecovery } from './leases/lease-recovery.ts';

@@ -111,6 +111,8 @@ const MIRROR_FAILBACK = 'mirror-failback.json';
 const STORED_OPTIONS = 'last-run.yaml';
 /** Also at the top, because it dates the history and the saves, which outlive everything else. */
 const RUNNING_TIME = 'running-time.json';
+/** Also at the top, because it records whichever cluster is the primary. */
+const WATCH_RECORD = 'watch-record';
 const OLD_SOURCE_FOLDER = /^old-source(-direction-\d+)?$/;
 const DIRECTION_FOLDER = /^direction-(\d+)$/;
 
@@ -323,6 +325,7 @@ export class DataDir {
       MIRROR_DIRECTION,
       MIRROR_FAILBACK,
       BALLAST_FILE,
+      WATCH_RECORD,
     ];
     const isState = (name: string): boolean =>
       this.ownsFile(name) ||
@@ -376,6 +379,11 @@ export class DataDir {
    */
   get timelines(): string {
     return join(this.root.path, 'timelines');
+  }
+
+  /** The log through which a watch feeds the history (src/watch/record). */
+  get watchRecord(): string {
+    return join(this.root.path, WATCH_RECORD);
   }
 
   /** When the service has run, by which files expire: see running-time.ts. */

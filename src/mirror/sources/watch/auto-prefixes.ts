@@ -15,7 +15,7 @@ import type { Context } from '../../../config/context.ts';
 import type { Config } from '../../../config/options.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { toPermissions } from '../../../etcd/client/read-auth.ts';
-import { readWatchState } from './state-file.ts';
+import { readWatchState } from '../../../watch/state-file.ts';
 
 /**
  * With --source=watch, this value of --prefix selects all prefixes that the source user may read.

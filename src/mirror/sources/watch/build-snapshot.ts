@@ -2,12 +2,12 @@ import { open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { AuthState } from '../../../base/model/changes.ts';
 import { KeySnapshotWriter } from '../../../storage/snapshot/key-snapshot-file.ts';
+import { rowsIn } from '../../../watch/entry-codec.ts';
+import { fingerprintOfRow, type HistoryFingerprint } from '../../../watch/history-fingerprint.ts';
+import { fieldsOf } from '../../../watch/messages.ts';
+import type { LeaseCache } from '../../../watch/lease-cache.ts';
 import { type CopyOptions, type CopyResult, copyKeys } from './copy-keys.ts';
-import { rowsIn } from './entry-codec.ts';
 import type { EntryLog } from './entry-log.ts';
-import { fingerprintOfRow, type HistoryFingerprint } from './history-fingerprint.ts';
-import { fieldsOf } from './key-walk.ts';
-import type { LeaseCache } from './lease-cache.ts';
 import type { RangeReader } from './range-reader.ts';
 import type { WatchResources } from './resources.ts';
 

@@ -7,7 +7,8 @@ import { startTask } from '../../../base/tasks.ts';
 import { inParallel } from '../../../base/util/in-parallel.ts';
 import { encodeKeyValue } from '../../../etcd/wire/backend-encode.ts';
 import type { KeySnapshotWriter } from '../../../storage/snapshot/key-snapshot-file.ts';
-import { fieldsOf, type KeyWalkOptions, keyOf, walkKeys } from './key-walk.ts';
+import { fieldsOf, keyOf } from '../../../watch/messages.ts';
+import { type KeyWalkOptions, walkKeys } from './key-walk.ts';
 
 /** Maximum number of concurrent single-key reads. */
 const MAX_CONCURRENT_FETCHES = 32;

@@ -1,15 +1,14 @@
 import { rm } from 'node:fs/promises';
 import { errorText } from '../../../base/errors/errors.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
-import type { KeyRange } from '../../../base/model/ranges.ts';
 import { TransferProgress } from '../../../download/transfer-progress.ts';
 import { encodeKeyValue } from '../../../etcd/wire/backend-encode.ts';
 import { SnapshotFile } from '../../../storage/snapshot/snapshot-file.ts';
 import { leaseTtlsIn } from '../../../storage/snapshot/snapshot-leases.ts';
+import type { LeaseTtl } from '../../../watch/entry-codec.ts';
+import { fingerprintOfRow, type HistoryFingerprint } from '../../../watch/history-fingerprint.ts';
 import type { SnapshotReadProgress } from '../../source-api/stream.ts';
 import type { SnapshotSummary } from './build-snapshot.ts';
-import type { LeaseTtl } from './entry-codec.ts';
-import { fingerprintOfRow, type HistoryFingerprint } from './history-fingerprint.ts';
 import type { WatchResources } from './resources.ts';
 import type { SourceAccess } from './source-access.ts';
 
@@ -23,18 +22,11 @@ interface DownloadedDatabase {
 }
 
 /**
- * Returns true when the whole keyspace is watched. Otherwise, downloading the database would be
- * wasteful and would put unrelated keys on the local disk.
- */
-export function isWholeKeyspace([range]: readonly KeyRange[]): boolean {
-  return range?.start === '' && range.end === undefined;
-}
-
-/**
  * Makes a watch source's initial copy of all keys by downloading its database
  * (Maintenance.Snapshot), which requires the root role if auth is enabled. This costs the source
  * less than paged reads, and provides all leases, users and password hashes at one revision. The
- * watches start after that revision.
+ * watches start after that revision. It serves only a watch of the whole keyspace, because it
+ * would otherwise put unrelated keys on the local disk.
  */
 export class DatabaseCopy {
   readonly #resources: WatchResources;

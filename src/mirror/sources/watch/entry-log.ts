@@ -1,8 +1,8 @@
 import { uint48At } from '../../../base/model/bytes.ts';
 import type { Entry } from '../../../etcd/wire/types.ts';
 import { SegmentedLog } from '../../../storage/log/segmented-log.ts';
-import { digestOfEvents } from './history-fingerprint.ts';
-import type { RevisionPart } from './messages.ts';
+import { digestOfEvents } from '../../../watch/history-fingerprint.ts';
+import type { RevisionPart } from '../../../watch/messages.ts';
 
 /*
  * Each record of the underlying SegmentedLog holds revisions that arrived together. Integers are

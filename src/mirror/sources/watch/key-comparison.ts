@@ -7,14 +7,14 @@ import { readsOf } from '../../../clusters/majority/newest-keys.ts';
 import { TransferProgress } from '../../../download/transfer-progress.ts';
 import { PROXY_PAGE_BYTES } from '../../../etcd/client/grpc-proxy.ts';
 import type { LocalState } from '../../../storage/data-dir/storage.ts';
+import { fieldsOf, keyOf } from '../../../watch/messages.ts';
+import { unverifiedGapError } from '../../../watch/source-history.ts';
 import type { SnapshotReadProgress } from '../../source-api/stream.ts';
 import { buildSnapshot, type SnapshotSummary } from './build-snapshot.ts';
 import { copyKeys } from './copy-keys.ts';
-import { fieldsOf, keyOf } from './key-walk.ts';
 import { RangeReader } from './range-reader.ts';
 import type { WatchResources } from './resources.ts';
 import type { SourceAccess } from './source-access.ts';
-import { unverifiedGapError } from './source-history.ts';
 
 /** Interval at which an idle source is polled for its revision. */
 const POLL_MS = 500;

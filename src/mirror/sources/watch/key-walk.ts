@@ -1,10 +1,8 @@
-import { type ByteString, sliceToByteString } from '../../../base/model/bytes.ts';
+import type { ByteString } from '../../../base/model/bytes.ts';
 import type { KeyRange } from '../../../base/model/ranges.ts';
 import { isResponseTooLarge } from '../../../etcd/client/grpc-errors.ts';
 import { PAGE_BYTES, Pager } from '../../../etcd/paging/pager.ts';
-import { KeyValueFields } from '../../../etcd/wire/backend.ts';
-import { Reader } from '../../../etcd/wire/cursor.ts';
-import type { RangePage } from './messages.ts';
+import { keyOf, type RangePage } from '../../../watch/messages.ts';
 import type { RangeReader } from './range-reader.ts';
 
 /**
@@ -80,18 +78,4 @@ async function readPage(
   const bytes = rows.reduce((sum, { length }) => sum + length, 0);
   pager.advance({ count, hasMore, keys: rows.length, bytes, first, last });
   return { ...page, isKeysOnly };
-}
-
-/** Reused for every row, to avoid allocations. */
-const fields = new KeyValueFields();
-
-/** Decodes a row, an encoded KeyValue. The result is valid only until the next call. */
-export function fieldsOf(row: Uint8Array): KeyValueFields {
-  fields.read(new Reader(row));
-  return fields;
-}
-
-export function keyOf(row: Uint8Array): ByteString {
-  const { keyStart, keyEnd } = fieldsOf(row);
-  return sliceToByteString(row, keyStart, keyEnd);
 }

@@ -4,8 +4,13 @@ import type { Applied, AuthState, Change, StateReader } from '../../../base/mode
 import { pause } from '../../../base/util/pause.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { leaseIds } from '../../../etcd/client/leases.ts';
-import type { LeaseCache } from './lease-cache.ts';
-import { authChanges, authRewriteChanges, mergeAuth, type SourceAuth } from './source-auth.ts';
+import type { LeaseCache } from '../../../watch/lease-cache.ts';
+import {
+  authChanges,
+  authRewriteChanges,
+  mergeAuth,
+  type SourceAuth,
+} from '../../../watch/source-auth.ts';
 
 /**
  * Minimum interval between lease listings. With many leases, the interval is 1 ms per LEASES_PER_MS

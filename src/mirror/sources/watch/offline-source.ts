@@ -9,11 +9,11 @@ import {
   localStateIndex,
   openLocalState,
 } from '../../../storage/data-dir/storage.ts';
+import { evaluateRevision } from '../../../watch/entry-codec.ts';
+import { readWatchState } from '../../../watch/state-file.ts';
 import type { OfflineSourceOptions, OpenOfflineSource } from '../../source-api/source.ts';
 import type { ReplicationEnd, RetireResult } from '../../source-api/stream.ts';
-import { evaluateRevision } from './entry-codec.ts';
 import { EntryLog, type RevisionEntry } from './entry-log.ts';
-import { readWatchState } from './state-file.ts';
 
 const READ_BYTES = 256 * 1024;
 

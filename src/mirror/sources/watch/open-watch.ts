@@ -1,39 +1,25 @@
 import type { SyncerError } from '../../../base/errors/errors.ts';
-import { prefixEnd } from '../../../base/model/bytes.ts';
-import { FROM_KEY, type KeyRange } from '../../../base/model/ranges.ts';
+import { FROM_KEY } from '../../../base/model/ranges.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
 import { sourceCluster } from '../../../clusters/cluster.ts';
 import { Majority } from '../../../clusters/majority/majority.ts';
 import { Objections } from '../../../clusters/majority/objections.ts';
 import type { Context, RunContext } from '../../../config/context.ts';
-import { keyFilterOf } from '../../../config/key-filter.ts';
 import type { Config } from '../../../config/options.ts';
 import { saveAgreedSnapshot } from '../../../download/agreed-snapshot.ts';
 import { DatabaseSizes } from '../../../download/database-sizes.ts';
 import { transferPolicyOf } from '../../../download/transfer-policy.ts';
-import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
-import { readHeader } from '../../../etcd/client/header.ts';
-import { toId } from '../../../etcd/client/int64.ts';
-import type { IdentifySource } from '../../../server/find-cluster-id.ts';
 import type { DataDir } from '../../../storage/data-dir/data-dir.ts';
 import { type LocalState, localStateIndex } from '../../../storage/data-dir/storage.ts';
+import { rangesOf } from '../../../watch/identify.ts';
+import { observeSource } from '../../../watch/observe-source.ts';
+import { SourceQueries } from '../../../watch/source-queries.ts';
+import { areSameRanges, readWatchState } from '../../../watch/state-file.ts';
+import { WatchState } from '../../../watch/watch-state.ts';
 import type { Connection } from '../../source-api/buffered-source.ts';
 import { EntryLog } from './entry-log.ts';
-import { observeSource } from './observe-source.ts';
 import type { WatchResources } from './resources.ts';
-import { SourceQueries } from './source-queries.ts';
-import { areSameRanges, readWatchState } from './state-file.ts';
 import { WatchSource } from './watch-source.ts';
-import { WatchState } from './watch-state.ts';
-
-/** Identifies the cluster that answers at the source's client URLs. */
-export const identifyByClientUrls: IdentifySource = async context => {
-  const { config } = context;
-  using client = await sourceCluster(context).connect();
-  const [range] = rangesOf(config);
-  const { clusterId } = await readHeader(client, range?.start || FROM_KEY);
-  return { clusterId, memberIds: await memberIdsOf(client) };
-};
 
 /**
  * Makes the check with which a watch resumes, from the stored evidence and the checkpoint. It only
@@ -62,12 +48,6 @@ export async function verifyWatchedHistory(
     signal,
   };
   await observeSource(options);
-}
-
-/** Returns the IDs of the source's members, or none if the source user may not list them. */
-async function memberIdsOf(client: EtcdClient): Promise<readonly bigint[]> {
-  const { members } = await client.memberList().catch(() => ({ members: [] }));
-  return (members ?? []).map(({ ID }) => toId(ID));
 }
 
 /**
@@ -145,9 +125,4 @@ export async function wasWatched(dataDir: DataDir): Promise<boolean> {
 export async function watchesSameKeys(config: Config): Promise<boolean> {
   const record = await readWatchState(config.dataDir.watch);
   return record === undefined || areSameRanges(record.ranges, rangesOf(config));
-}
-
-/** Returns the ranges to watch: those of the replicated prefixes. */
-function rangesOf(config: Config): readonly KeyRange[] {
-  return keyFilterOf(config).sourcePrefixes.map(start => ({ start, end: prefixEnd(start) }));
 }

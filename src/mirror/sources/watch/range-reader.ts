@@ -2,7 +2,7 @@ import { type ByteString, fromByteString } from '../../../base/model/bytes.ts';
 import { FROM_KEY, type KeyRange } from '../../../base/model/ranges.ts';
 import type { EtcdClient, RangeRequest } from '../../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../../etcd/client/grpc-errors.ts';
-import { type RangePage, readRangePage } from './messages.ts';
+import { type RangePage, readRangePage } from '../../../watch/messages.ts';
 
 /**
  * Reads the source at one revision and, if that gets compacted, continues at the current one.

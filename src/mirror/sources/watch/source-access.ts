@@ -1,7 +1,7 @@
 import type { AuthState } from '../../../base/model/changes.ts';
-import type { LeaseCache } from './lease-cache.ts';
-import type { SourceHistory } from './source-history.ts';
-import type { SourceQueries } from './source-queries.ts';
+import type { LeaseCache } from '../../../watch/lease-cache.ts';
+import type { SourceHistory } from '../../../watch/source-history.ts';
+import type { SourceQueries } from '../../../watch/source-queries.ts';
 
 /**
  * The components that query the source. They live as long as the WatchSource, across restarts of

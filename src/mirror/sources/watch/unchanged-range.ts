@@ -1,7 +1,8 @@
 import type { KeyRange } from '../../../base/model/ranges.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { PROXY_PAGE_BYTES } from '../../../etcd/client/grpc-proxy.ts';
-import { fieldsOf, walkKeys } from './key-walk.ts';
+import { fieldsOf } from '../../../watch/messages.ts';
+import { walkKeys } from './key-walk.ts';
 import { RangeReader } from './range-reader.ts';
 
 /**

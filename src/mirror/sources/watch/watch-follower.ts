@@ -2,17 +2,17 @@ import { SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
 import type { KeyRange } from '../../../base/model/ranges.ts';
 import { Condition } from '../../../base/util/condition.ts';
 import { pause } from '../../../base/util/pause.ts';
+import type { RevisionPart } from '../../../watch/messages.ts';
+import type { Gap } from '../../../watch/range-watch.ts';
+import type { SourceQueries } from '../../../watch/source-queries.ts';
+import { isWholeKeyspace, WatchFeed } from '../../../watch/watch-feed.ts';
 import type { SnapshotReadProgress, SourceConsumer } from '../../source-api/stream.ts';
 import type { SnapshotSummary } from './build-snapshot.ts';
-import { DatabaseCopy, isWholeKeyspace } from './database-copy.ts';
+import { DatabaseCopy } from './database-copy.ts';
 import { isFirstCopyPending, KeyComparison } from './key-comparison.ts';
-import type { RevisionPart } from './messages.ts';
-import type { Gap } from './range-watch.ts';
 import type { WatchResources } from './resources.ts';
 import type { SourceAccess } from './source-access.ts';
-import type { SourceQueries } from './source-queries.ts';
 import { isRangeUnchanged } from './unchanged-range.ts';
-import { WatchFeed } from './watch-feed.ts';
 
 /** The pause after a member's data was refused. */
 const REFUSED_MS = 5_000;

@@ -10,6 +10,11 @@ import {
   singlePeer,
 } from '../../../status/source-status.ts';
 import { PolledProgress } from '../../../server/status/progress/polled-progress.ts';
+import { evaluateRevision } from '../../../watch/entry-codec.ts';
+import { LeaseCache } from '../../../watch/lease-cache.ts';
+import { SourceAuth } from '../../../watch/source-auth.ts';
+import { SourceHistory } from '../../../watch/source-history.ts';
+import { SourceQueries } from '../../../watch/source-queries.ts';
 import type {
   IncomingSnapshot,
   ReplicationEnd,
@@ -20,16 +25,11 @@ import type {
   SourceStream,
   StreamIdentity,
 } from '../../source-api/stream.ts';
-import { evaluateRevision } from './entry-codec.ts';
 import type { RevisionEntry } from './entry-log.ts';
 import { LeaseAuthPoller } from './lease-auth-poller.ts';
-import { LeaseCache } from './lease-cache.ts';
 import { MemberCheck } from './member-check.ts';
 import { retireResultOf } from './offline-source.ts';
 import type { WatchResources } from './resources.ts';
-import { SourceAuth } from './source-auth.ts';
-import { SourceHistory } from './source-history.ts';
-import { SourceQueries } from './source-queries.ts';
 import { WatchFollower } from './watch-follower.ts';
 
 const READ_BYTES = 256 * 1024;

@@ -9,7 +9,7 @@ import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { etcdserverpb as pb } from '../../../etcd/wire/generated/rpc.js';
 import type { AuthScope, Deletable } from '../../../ownership/auth-scope.ts';
 import type { AuthRules } from '../../../ownership/ownership.ts';
-import { authDifference } from './auth-difference.ts';
+import { authDifference } from '../../../ownership/auth-difference.ts';
 import { AuthRequests, type AuthRequestsOptions } from './auth-requests.ts';
 import {
   AUTH_SUBJECT,

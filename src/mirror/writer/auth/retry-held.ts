@@ -4,7 +4,7 @@ import type { AuthMutation, AuthState } from '../../../base/model/changes.ts';
 import { isExposure } from '../../../status/access-status.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { readAuth } from '../../../etcd/client/read-auth.ts';
-import { authDifference } from './auth-difference.ts';
+import { authDifference } from '../../../ownership/auth-difference.ts';
 import { AUTH_SUBJECT, nameText, roleSubject, subjectOf, userSubject } from './auth-subject.ts';
 import type { AuthWriter } from './auth-writer.ts';
 

@@ -1,7 +1,7 @@
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { AuthMutation, AuthState } from '../../../base/model/changes.ts';
 import type { AuthScope, Deletable } from '../../../ownership/auth-scope.ts';
-import { authDifference } from './auth-difference.ts';
+import { authDifference } from '../../../ownership/auth-difference.ts';
 import { namesOf, subjectOf } from './auth-subject.ts';
 import type { HeldAuth } from './held-auth.ts';
 

@@ -1,9 +1,9 @@
 import { errorText } from '../../../base/errors/errors.ts';
 import type { AuthMutation, AuthState } from '../../../base/model/changes.ts';
+import { withPasswordsOf } from '../../../ownership/auth-difference.ts';
 import type { DestinationParts } from '../parts.ts';
 import type { KeySave } from '../seeding/key-save.ts';
 import { FOREIGN_AUTH } from '../seeding/save-reason.ts';
-import { withPasswordsOf } from './auth-difference.ts';
 import { subjectOf } from './auth-subject.ts';
 import { findLostPasswords, findReplacedAuth } from './replaced-auth.ts';
 

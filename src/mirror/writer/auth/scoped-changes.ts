@@ -3,7 +3,7 @@ import type { ByteString } from '../../../base/model/bytes.ts';
 import type { AuthMutation, AuthState } from '../../../base/model/changes.ts';
 import { readAuth } from '../../../etcd/client/read-auth.ts';
 import type { AuthScope } from '../../../ownership/auth-scope.ts';
-import { authDifference, withPasswordsOf } from './auth-difference.ts';
+import { authDifference, withPasswordsOf } from '../../../ownership/auth-difference.ts';
 import { isUtf8Name, namesOf } from './auth-subject.ts';
 import type { AuthComparison } from './reviews.ts';
 

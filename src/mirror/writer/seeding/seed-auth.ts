@@ -3,7 +3,7 @@ import type { AuthState } from '../../../base/model/changes.ts';
 import { seedingOf } from '../../../checkpoint/stage.ts';
 import { readAuth } from '../../../etcd/client/read-auth.ts';
 import { deletedByFailback, foreignAuth, removableAuth } from '../../../ownership/ownership.ts';
-import { authDifference, withPasswordsOf } from '../auth/auth-difference.ts';
+import { authDifference, withPasswordsOf } from '../../../ownership/auth-difference.ts';
 import { nameText, userSubject } from '../auth/auth-subject.ts';
 import { type AuthSaveOptions, saveAuth } from '../auth/save-auth.ts';
 import type { GuardedCommits } from '../guarded-commits.ts';

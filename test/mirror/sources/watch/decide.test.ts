@@ -3,8 +3,8 @@ import {
   encodeRevisionEntry,
   evaluateRevision,
   type LeaseTtl,
-} from '../../../../src/mirror/sources/watch/entry-codec.ts';
-import { readWatchMessage } from '../../../../src/mirror/sources/watch/messages.ts';
+} from '../../../../src/watch/entry-codec.ts';
+import { readWatchMessage } from '../../../../src/watch/messages.ts';
 import { describeApplied } from '../../../apply/describe.ts';
 import { MemoryState } from '../../../apply/memory-state.ts';
 import { type TestEvent, watchResponse } from './kit.ts';

@@ -1,9 +1,6 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import {
-  findContradiction,
-  updateHistoryRecord,
-} from '../../../../src/mirror/sources/watch/history-evidence.ts';
+import { findContradiction, updateHistoryRecord } from '../../../../src/watch/history-evidence.ts';
 
 const seen = (revision: number, index: number | undefined, term = 5, memberId = 'a') => ({
   revision,

@@ -3,7 +3,7 @@ import {
   LeaseAuthPoller,
   type LeaseAuthPollerOptions,
 } from '../../../../src/mirror/sources/watch/lease-auth-poller.ts';
-import { LeaseCache } from '../../../../src/mirror/sources/watch/lease-cache.ts';
+import { LeaseCache } from '../../../../src/watch/lease-cache.ts';
 
 test('grants no lease before the initial copy, which would not revoke one that expired in the meantime', async () => {
   const client = {

@@ -7,7 +7,7 @@ import {
   RangeWatch,
   type RangeWatchOptions,
   type WatchedRange,
-} from '../../../../src/mirror/sources/watch/range-watch.ts';
+} from '../../../../src/watch/range-watch.ts';
 import { FakeStream, watchResponse } from './kit.ts';
 
 function watchOf(

@@ -1,11 +1,7 @@
 import { expect, test } from 'vitest';
-import { rowsIn } from '../../../../src/mirror/sources/watch/entry-codec.ts';
-import { keyOf } from '../../../../src/mirror/sources/watch/key-walk.ts';
-import {
-  type RevisionPart,
-  readWatchMessage,
-} from '../../../../src/mirror/sources/watch/messages.ts';
-import { RevisionMerger } from '../../../../src/mirror/sources/watch/revision-merger.ts';
+import { rowsIn } from '../../../../src/watch/entry-codec.ts';
+import { keyOf, type RevisionPart, readWatchMessage } from '../../../../src/watch/messages.ts';
+import { RevisionMerger } from '../../../../src/watch/revision-merger.ts';
 import { type TestEvent, watchResponse } from './kit.ts';
 
 /** Formats revisions and their keys as "5: a b-, 6: c", where a minus marks a delete. */

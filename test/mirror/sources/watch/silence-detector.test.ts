@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { SilenceDetector } from '../../../../src/mirror/sources/watch/silence-detector.ts';
+import { SilenceDetector } from '../../../../src/watch/silence-detector.ts';
 
 /**
  * Lists the actions other than waiting, each with its second. `bytes` gives the stream's total

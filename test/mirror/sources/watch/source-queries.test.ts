@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest';
 import { createLogger } from '../../../../src/base/logger.ts';
 import { pause } from '../../../../src/base/util/pause.ts';
 import type { WatchResources } from '../../../../src/mirror/sources/watch/resources.ts';
-import { SourceQueries } from '../../../../src/mirror/sources/watch/source-queries.ts';
+import { SourceQueries } from '../../../../src/watch/source-queries.ts';
 import { useFakeClock } from '../../../kit/clock.ts';
 
 test.for([

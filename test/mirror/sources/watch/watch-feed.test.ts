@@ -6,14 +6,8 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { createLogger } from '../../../../src/base/logger.ts';
 import type { ByteString } from '../../../../src/base/model/bytes.ts';
 import { EntryLog } from '../../../../src/mirror/sources/watch/entry-log.ts';
-import {
-  LeaseCache,
-  type LeaseCacheOptions,
-} from '../../../../src/mirror/sources/watch/lease-cache.ts';
-import {
-  WatchFeed,
-  type WatchFeedOptions,
-} from '../../../../src/mirror/sources/watch/watch-feed.ts';
+import { LeaseCache, type LeaseCacheOptions } from '../../../../src/watch/lease-cache.ts';
+import { WatchFeed, type WatchFeedOptions } from '../../../../src/watch/watch-feed.ts';
 import { until } from '../../../kit/until.ts';
 import { FakeStream, watchResponse } from './kit.ts';
 

@@ -11,7 +11,7 @@ import type {
   Role,
   User,
 } from '../../../../src/base/model/changes.ts';
-import { authDifference } from '../../../../src/mirror/writer/auth/auth-difference.ts';
+import { authDifference } from '../../../../src/ownership/auth-difference.ts';
 
 const [reading] = sourceProfile(['3.5.30'], 1, 2).readings;
 if (reading === undefined) throw new Error('the 3.5.30 profile has no readings');

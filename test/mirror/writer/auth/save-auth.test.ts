@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { NEW_AUTH_STATE } from '../../../../src/base/model/auth.ts';
 import { utf8ToByteString as bytes } from '../../../../src/base/model/bytes.ts';
 import type { AuthState, Role, User } from '../../../../src/base/model/changes.ts';
-import { authDifference } from '../../../../src/mirror/writer/auth/auth-difference.ts';
+import { authDifference } from '../../../../src/ownership/auth-difference.ts';
 import { authLinesOf } from '../../../../src/mirror/writer/auth/replaced-auth.ts';
 import { saveAuth } from '../../../../src/mirror/writer/auth/save-auth.ts';
 

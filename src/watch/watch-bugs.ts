@@ -1,4 +1,4 @@
-import { versionNumbers } from '../../../base/model/versions.ts';
+import { versionNumbers } from '../base/model/versions.ts';
 
 /** The known watch bugs of an etcd version. */
 export interface WatchBugs {

@@ -1,4 +1,4 @@
-import { findLogStartConflict } from '../../../clusters/overwrite/history.ts';
+import { findLogStartConflict } from '../clusters/overwrite/history.ts';
 
 /*
  * Detects a source that was restored from a backup under its old cluster ID. Pure.

@@ -1,4 +1,4 @@
-import { toSyncerError } from '../../../base/errors/errors.ts';
+import { toSyncerError } from '../base/errors/errors.ts';
 import {
   collectFindings,
   type Finding,
@@ -7,23 +7,23 @@ import {
   ok,
   skipped,
   warning,
-} from '../../../base/errors/finding.ts';
-import type { ByteString } from '../../../base/model/bytes.ts';
-import type { SourceIdentity } from '../../../base/model/source-identity.ts';
-import { sourceCluster } from '../../../clusters/cluster.ts';
-import { keyFilterOf } from '../../../config/key-filter.ts';
-import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
-import { isGrpcProxy } from '../../../etcd/client/grpc-proxy.ts';
-import { toNumber } from '../../../etcd/client/int64.ts';
-import { leaseIds } from '../../../etcd/client/leases.ts';
-import { countKeys } from '../../../etcd/client/prefix.ts';
-import { checkServerCertificates } from '../../../preflight/certificate-expiry.ts';
-import { checkSizing } from '../../../preflight/host.ts';
-import { checkV2Keys } from '../../../preflight/members.ts';
-import type { SourcePreflightOptions } from '../../../preflight/options.ts';
-import { DISK_SPACE_CHECK } from '../../../preflight/sizing.ts';
-import { serversOfSource } from '../../../server/status/probes/certificate-watch.ts';
-import { identifyByClientUrls } from './open-watch.ts';
+} from '../base/errors/finding.ts';
+import type { ByteString } from '../base/model/bytes.ts';
+import type { SourceIdentity } from '../base/model/source-identity.ts';
+import { sourceCluster } from '../clusters/cluster.ts';
+import { keyFilterOf } from '../config/key-filter.ts';
+import type { EtcdClient } from '../etcd/client/etcd-client.ts';
+import { isGrpcProxy } from '../etcd/client/grpc-proxy.ts';
+import { toNumber } from '../etcd/client/int64.ts';
+import { leaseIds } from '../etcd/client/leases.ts';
+import { countKeys } from '../etcd/client/prefix.ts';
+import { checkServerCertificates } from '../preflight/certificate-expiry.ts';
+import { checkSizing } from '../preflight/host.ts';
+import { checkV2Keys } from '../preflight/members.ts';
+import type { SourcePreflightOptions } from '../preflight/options.ts';
+import { DISK_SPACE_CHECK } from '../preflight/sizing.ts';
+import { serversOfSource } from '../server/status/probes/certificate-watch.ts';
+import { identifyByClientUrls } from './identify.ts';
 import { watchBugsOf } from './watch-bugs.ts';
 
 /**

@@ -1,20 +1,20 @@
-import { Timeout, toSyncerError } from '../../../base/errors/errors.ts';
-import { fromByteString } from '../../../base/model/bytes.ts';
-import { orAborted } from '../../../base/util/or-aborted.ts';
-import { retry } from '../../../base/util/retry.ts';
-import { whileAdvancing } from '../../../base/util/while-advancing.ts';
-import type { Context, RunContext } from '../../../config/context.ts';
-import { failsWith } from '../../../etcd/client/grpc-errors.ts';
-import { isGrpcProxy } from '../../../etcd/client/grpc-proxy.ts';
-import { readHeader } from '../../../etcd/client/header.ts';
-import { toId, toNumber } from '../../../etcd/client/int64.ts';
+import { Timeout, toSyncerError } from '../base/errors/errors.ts';
+import { fromByteString } from '../base/model/bytes.ts';
+import { orAborted } from '../base/util/or-aborted.ts';
+import { retry } from '../base/util/retry.ts';
+import { whileAdvancing } from '../base/util/while-advancing.ts';
+import type { Context, RunContext } from '../config/context.ts';
+import { failsWith } from '../etcd/client/grpc-errors.ts';
+import { isGrpcProxy } from '../etcd/client/grpc-proxy.ts';
+import { readHeader } from '../etcd/client/header.ts';
+import { toId, toNumber } from '../etcd/client/int64.ts';
 import type { RaftPosition, SourceHeader } from './history-evidence.ts';
-import type { WatchResources } from './resources.ts';
+import type { WatchedCluster } from './watched-cluster.ts';
 import { type WatchBugs, watchBugsOf } from './watch-bugs.ts';
 
 const MAX_DELAY_MS = 2_000;
 
-interface QueryResources extends Pick<WatchResources, 'client' | 'readableKey'> {
+interface QueryResources extends Pick<WatchedCluster, 'client' | 'readableKey'> {
   /** A command other than `run` keeps no list of errors. */
   readonly context: Context & Partial<Pick<RunContext, 'errors'>>;
 }

@@ -1,10 +1,8 @@
-import { SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
-import type { KeyRange } from '../../../base/model/ranges.ts';
-import { pause } from '../../../base/util/pause.ts';
-import { yieldTurn } from '../../../base/util/yield-turn.ts';
-import { isWholeKeyspace } from './database-copy.ts';
+import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
+import type { KeyRange } from '../base/model/ranges.ts';
+import { pause } from '../base/util/pause.ts';
+import { yieldTurn } from '../base/util/yield-turn.ts';
 import { encodeRevisionEntry, leasesIn } from './entry-codec.ts';
-import type { EntryLog } from './entry-log.ts';
 import type { LeaseCache } from './lease-cache.ts';
 import type { Header, RevisionPart } from './messages.ts';
 import { RangeWatch, type RangeWatchOptions } from './range-watch.ts';
@@ -31,9 +29,22 @@ const MERGE_WAIT_MS = 1_000;
  */
 const PROGRESS_RETRY_MS = 250;
 
+/** Where a feed stores revisions. */
+export interface RevisionLog {
+  /** The revision up to which it has all events. */
+  readonly last: number;
+  /** The last revision that survives a crash. */
+  readonly durable: number;
+  readonly isFull: boolean;
+  readonly unwrittenBytes: number;
+  /** @param parts encoded as in entry-codec.ts. There are no other events up to `upTo` */
+  append(parts: readonly RevisionPart[], upTo: number): void;
+  sync(): Promise<unknown>;
+}
+
 export interface WatchFeedOptions extends RangeWatchOptions {
   readonly ranges: readonly KeyRange[];
-  readonly log: EntryLog;
+  readonly log: RevisionLog;
   readonly leases: LeaseCache;
   /** Returns false when the source is known to ignore progress requests. */
   readonly answersProgress: () => boolean;
@@ -386,4 +397,8 @@ export class WatchFeed {
       return { ...part, bytes: encodeRevisionEntry(part.bytes, newLeases) };
     });
   }
+}
+
+export function isWholeKeyspace([range]: readonly KeyRange[]): boolean {
+  return range?.start === '' && range.end === undefined;
 }

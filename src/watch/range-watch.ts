@@ -1,12 +1,12 @@
 import { addAbortListener } from 'node:events';
 import { status as grpcStatus } from '@grpc/grpc-js';
-import { SyncerError } from '../../../base/errors/errors.ts';
-import type { Logger } from '../../../base/logger.ts';
-import { fromByteString } from '../../../base/model/bytes.ts';
-import { FROM_KEY, type KeyRange } from '../../../base/model/ranges.ts';
-import { retry } from '../../../base/util/retry.ts';
-import type { EtcdClient, WatchStream } from '../../../etcd/client/etcd-client.ts';
-import { isResponseTooLarge } from '../../../etcd/client/grpc-errors.ts';
+import { SyncerError } from '../base/errors/errors.ts';
+import type { Logger } from '../base/logger.ts';
+import { fromByteString } from '../base/model/bytes.ts';
+import { FROM_KEY, type KeyRange } from '../base/model/ranges.ts';
+import { retry } from '../base/util/retry.ts';
+import type { EtcdClient, WatchStream } from '../etcd/client/etcd-client.ts';
+import { isResponseTooLarge } from '../etcd/client/grpc-errors.ts';
 import { type Header, type RevisionPart, readWatchMessage, type WatchMessage } from './messages.ts';
 
 /** A watch whose creation the source has not confirmed within this time is reopened. */

@@ -1,10 +1,10 @@
-import type { ByteString } from '../../../base/model/bytes.ts';
-import { sliceToByteString } from '../../../base/model/bytes.ts';
-import type { Applied, Change, StateReader } from '../../../base/model/changes.ts';
-import { attachedLease, MANY_KEYS } from '../../../base/model/live-keys.ts';
-import { decodeLease, KeyValueFields } from '../../../etcd/wire/backend.ts';
-import { encodeLease } from '../../../etcd/wire/backend-encode.ts';
-import { Reader, WireError, Writer } from '../../../etcd/wire/cursor.ts';
+import type { ByteString } from '../base/model/bytes.ts';
+import { sliceToByteString } from '../base/model/bytes.ts';
+import type { Applied, Change, StateReader } from '../base/model/changes.ts';
+import { attachedLease, MANY_KEYS } from '../base/model/live-keys.ts';
+import { decodeLease, KeyValueFields } from '../etcd/wire/backend.ts';
+import { encodeLease } from '../etcd/wire/backend-encode.ts';
+import { Reader, WireError, Writer } from '../etcd/wire/cursor.ts';
 import { EVENT_TAG } from './messages.ts';
 
 /*

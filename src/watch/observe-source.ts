@@ -1,8 +1,8 @@
-import { SyncerError } from '../../../base/errors/errors.ts';
-import { pause } from '../../../base/util/pause.ts';
+import { SyncerError } from '../base/errors/errors.ts';
+import { pause } from '../base/util/pause.ts';
 import { findContradiction, type KnownHistory, type Observation } from './history-evidence.ts';
 import { findFingerprintMismatch, type HistoryFingerprint } from './history-fingerprint.ts';
-import type { WatchResources } from './resources.ts';
+import type { WatchedCluster } from './watched-cluster.ts';
 import type { SourceQueries } from './source-queries.ts';
 
 /**
@@ -10,7 +10,7 @@ import type { SourceQueries } from './source-queries.ts';
  */
 export const RECHECK_MS = 2_000;
 
-interface ObserveOptions extends Pick<WatchResources, 'client' | 'raftFromMetrics'> {
+interface ObserveOptions extends Pick<WatchedCluster, 'client' | 'raftFromMetrics'> {
   readonly queries: SourceQueries;
   /** A full check detects the server again, and falls back to /metrics for the raft index. */
   readonly isFull: boolean;

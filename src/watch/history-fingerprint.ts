@@ -1,10 +1,9 @@
 import { createHash } from 'node:crypto';
-import { type ByteString, fromByteString } from '../../../base/model/bytes.ts';
-import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
-import { isEtcdError } from '../../../etcd/client/grpc-errors.ts';
+import { type ByteString, fromByteString } from '../base/model/bytes.ts';
+import type { EtcdClient } from '../etcd/client/etcd-client.ts';
+import { isEtcdError } from '../etcd/client/grpc-errors.ts';
 import { rowsIn } from './entry-codec.ts';
-import { fieldsOf, keyOf } from './key-walk.ts';
-import { readRangePage } from './messages.ts';
+import { fieldsOf, keyOf, readRangePage } from './messages.ts';
 
 /**
  * A key as the source had it at one revision. The same read must give the same result until that

@@ -1,6 +1,6 @@
-import { inParallel } from '../../../base/util/in-parallel.ts';
-import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
-import { leaseTimes } from '../../../etcd/client/leases.ts';
+import { inParallel } from '../base/util/in-parallel.ts';
+import type { EtcdClient } from '../etcd/client/etcd-client.ts';
+import { leaseTimes } from '../etcd/client/leases.ts';
 import type { LeaseTtl } from './entry-codec.ts';
 
 const LOOKUPS_IN_FLIGHT = 64;

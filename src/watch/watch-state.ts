@@ -1,5 +1,4 @@
-import type { KeyRange } from '../../../base/model/ranges.ts';
-import type { EntryLog } from './entry-log.ts';
+import type { KeyRange } from '../base/model/ranges.ts';
 import type { HistoryRecord } from './history-evidence.ts';
 import { fingerprintOfEvents, type HistoryFingerprint } from './history-fingerprint.ts';
 import type { RevisionPart } from './messages.ts';
@@ -16,7 +15,8 @@ export interface WatchStateOptions {
   /** The directory of standing.json. */
   readonly dir: string;
   readonly ranges: readonly KeyRange[];
-  readonly log: EntryLog;
+  /** Has the last revisions that were received, newest first. */
+  readonly log?: { newest(): Promise<Iterable<{ index: number; events: Uint8Array }>> };
   /** The revision of the state, or of a newer pending snapshot; 0 = there is neither. */
   readonly position: number;
 }
@@ -62,7 +62,7 @@ export class WatchState {
     const { dir, log, position } = options;
     const record = await readWatchState(dir);
     let fingerprint = record?.fingerprint;
-    for (const { index, events } of await log.newest()) {
+    for (const { index, events } of (await log?.newest()) ?? []) {
       const newer = fingerprintOfEvents(index, events);
       if (newer === undefined) continue;
       fingerprint = newer;

@@ -1,12 +1,6 @@
-import type { ByteString } from '../../../base/model/bytes.ts';
-import type {
-  AuthMutation,
-  AuthState,
-  Permission,
-  Role,
-  User,
-} from '../../../base/model/changes.ts';
-import type { Deletable } from '../../../ownership/auth-scope.ts';
+import type { ByteString } from '../base/model/bytes.ts';
+import type { AuthMutation, AuthState, Permission, Role, User } from '../base/model/changes.ts';
+import type { Deletable } from './auth-scope.ts';
 
 /**
  * Returns the mutations that turn one auth store into another, with additions before deletions.

@@ -1,13 +1,13 @@
 import { rm } from 'node:fs/promises';
-import { toSyncerError } from '../../../base/errors/errors.ts';
-import type { ByteString } from '../../../base/model/bytes.ts';
-import type { AuthState, Change } from '../../../base/model/changes.ts';
-import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
-import { isEtcdError } from '../../../etcd/client/grpc-errors.ts';
-import { readAuth } from '../../../etcd/client/read-auth.ts';
-import { SnapshotFile } from '../../../storage/snapshot/snapshot-file.ts';
-import { encodeAuth } from '../../../storage/state/meta-codec.ts';
-import { authDifference } from '../../writer/auth/auth-difference.ts';
+import { toSyncerError } from '../base/errors/errors.ts';
+import type { ByteString } from '../base/model/bytes.ts';
+import type { AuthState, Change } from '../base/model/changes.ts';
+import type { EtcdClient } from '../etcd/client/etcd-client.ts';
+import { isEtcdError } from '../etcd/client/grpc-errors.ts';
+import { readAuth } from '../etcd/client/read-auth.ts';
+import { SnapshotFile } from '../storage/snapshot/snapshot-file.ts';
+import { encodeAuth } from '../storage/state/meta-codec.ts';
+import { authDifference } from '../ownership/auth-difference.ts';
 
 /** Interval between AuthStatus calls, each of which costs the source a raft entry. */
 const STATUS_INTERVAL_MS = 10_000;

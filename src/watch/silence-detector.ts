@@ -1,4 +1,4 @@
-import { backoffMs } from '../../../base/util/backoff.ts';
+import { backoffMs } from '../base/util/backoff.ts';
 
 /** A stream that is behind the source and receives nothing for this long is reopened. The wait doubles each time. */
 const TIMEOUT = { firstMs: 10_000, maxMs: 160_000 };

@@ -1,5 +1,6 @@
-import { KeyValueFields } from '../../../etcd/wire/backend.ts';
-import { Reader, WireError } from '../../../etcd/wire/cursor.ts';
+import { type ByteString, sliceToByteString } from '../base/model/bytes.ts';
+import { KeyValueFields } from '../etcd/wire/backend.ts';
+import { Reader, WireError } from '../etcd/wire/cursor.ts';
 
 /*
  * Minimal decoders for the source's responses. Events and rows (KeyValues) stay encoded until they
@@ -42,7 +43,7 @@ export interface WatchMessage {
 
 const NO_HEADER: Header = { clusterId: 0n, memberId: 0n, revision: 0 };
 
-/** Reused for every event, to avoid allocations. */
+/** Reused for every event and row, to avoid allocations. */
 const fields = new KeyValueFields();
 
 /**
@@ -169,4 +170,15 @@ export function readRangePage(bytes: Uint8Array): RangePage {
     else reader.skip(tag);
   }
   return { header, rows, hasMore, count };
+}
+
+/** Decodes a row, an encoded KeyValue. The result is valid only until the next call. */
+export function fieldsOf(row: Uint8Array): KeyValueFields {
+  fields.read(new Reader(row));
+  return fields;
+}
+
+export function keyOf(row: Uint8Array): ByteString {
+  const { keyStart, keyEnd } = fieldsOf(row);
+  return sliceToByteString(row, keyStart, keyEnd);
 }

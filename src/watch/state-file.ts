@@ -1,8 +1,8 @@
 import { join } from 'node:path';
-import { errorText, SyncerError } from '../../../base/errors/errors.ts';
-import { type ByteString, fromByteString, toByteString } from '../../../base/model/bytes.ts';
-import type { KeyRange } from '../../../base/model/ranges.ts';
-import { readIfExists, replaceFile } from '../../../base/util/files.ts';
+import { errorText, SyncerError } from '../base/errors/errors.ts';
+import { type ByteString, fromByteString, toByteString } from '../base/model/bytes.ts';
+import type { KeyRange } from '../base/model/ranges.ts';
+import { readIfExists, replaceFile } from '../base/util/files.ts';
 import type { HistoryRecord } from './history-evidence.ts';
 import type { HistoryFingerprint } from './history-fingerprint.ts';
 

@@ -1,23 +1,27 @@
-import { SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
-import { orAborted } from '../../../base/util/or-aborted.ts';
-import { pause } from '../../../base/util/pause.ts';
-import type { KeyRead } from '../../../clusters/majority/key-reads.ts';
-import { divided } from '../../../clusters/majority/majority.ts';
-import { readsOf } from '../../../clusters/majority/newest-keys.ts';
-import { findLogStartConflict } from '../../../clusters/overwrite/history.ts';
-import { readHeader } from '../../../etcd/client/header.ts';
-import type { SourceConsumer } from '../../source-api/stream.ts';
+import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
+import { orAborted } from '../base/util/or-aborted.ts';
+import { pause } from '../base/util/pause.ts';
+import type { KeyRead } from '../clusters/majority/key-reads.ts';
+import { divided } from '../clusters/majority/majority.ts';
+import { readsOf } from '../clusters/majority/newest-keys.ts';
+import { findLogStartConflict } from '../clusters/overwrite/history.ts';
+import { readHeader } from '../etcd/client/header.ts';
 import { type Observation, updateHistoryRecord } from './history-evidence.ts';
 import { observeSource, RECHECK_MS } from './observe-source.ts';
-import type { WatchResources } from './resources.ts';
+import type { WatchedCluster } from './watched-cluster.ts';
 import type { SourceQueries } from './source-queries.ts';
 
 /** Errors which show that something other than the source answers. */
-const WRONG_SOURCE_CODES = [
+export const WRONG_SOURCE_CODES = [
   'SOURCE_HISTORY_DIVERGED',
   'SOURCE_CLUSTER_MISMATCH',
   'SOURCE_NOT_ETCD',
 ];
+
+interface HistoryConsumer {
+  readonly onFailed: (error: SyncerError) => void;
+  readonly signal: AbortSignal;
+}
 
 /**
  * Detects that a watched source was restored from a backup or replaced, and so has a different
@@ -29,9 +33,9 @@ const WRONG_SOURCE_CODES = [
  * fingerprint: the hash of a recently replicated key, which is read again at the same revision.
  */
 export class SourceHistory {
-  readonly #resources: WatchResources;
+  readonly #resources: WatchedCluster;
   readonly #queries: SourceQueries;
-  readonly #consumer: SourceConsumer;
+  readonly #consumer: HistoryConsumer;
   /**
    * The last source revision that the destination had at startup; 0 = it had none, or it is not
    * known yet.
@@ -41,7 +45,7 @@ export class SourceHistory {
   #previousVerify: Promise<unknown> = Promise.resolve();
   #nextVerify: Promise<boolean> | undefined;
 
-  constructor(resources: WatchResources, queries: SourceQueries, consumer: SourceConsumer) {
+  constructor(resources: WatchedCluster, queries: SourceQueries, consumer: HistoryConsumer) {
     this.#resources = resources;
     this.#queries = queries;
     this.#consumer = consumer;
