@@ -6,11 +6,11 @@ import type { Entry } from '../etcd/wire/types.ts';
 import { EntryFilter } from './entry-filter.ts';
 import type { Uncertainty } from './replay/carried.ts';
 import { type KeyWrite, Replay, type Replayed, writesOf } from './replay/replay.ts';
-import { requireTimes } from './replay/target.ts';
+import { requireTimes, upperBound } from './replay/target.ts';
 import type { Timeline } from './replay/timeline.ts';
 import type { Workspace } from './replay/workspace.ts';
 import { payloadOf } from './request.ts';
-import { ALWAYS, type Selection, selectsWrite } from './selection.ts';
+import { ALWAYS, type Interval, type Selection, selectsWrite } from './selection.ts';
 import type { Base } from './store/layout.ts';
 import type { TimeMark } from './store/time-marks.ts';
 
@@ -53,10 +53,12 @@ export async function* listHistory(
     yield { kind: 'timeline', timeline };
     const base = baseFor(timeline, filter);
     if (base !== undefined) {
-      await using replay = await Replay.open(timeline, base, workspace, { selection: filter });
+      const indexes = await indexesFor(timeline, base, filter);
+      const interest = { selection: filter, lastIndex: indexes.to };
+      await using replay = await Replay.open(timeline, base, workspace, interest);
       // Snapshots of one cluster may overlap.
       const next = timeline.rowsUpTo === undefined ? undefined : timelines[i + 1];
-      for await (const entry of listEntries(timeline, replay, filter)) {
+      for await (const entry of listEntries(timeline, replay, filter, indexes)) {
         if (next !== undefined && entry.revision > next.start.revision) break;
         yield entry;
       }
@@ -83,23 +85,37 @@ function baseFor(
   const { start, bases, endMs = times.from } = timeline;
   if (start.revision > revisions.to || start.timeMs > times.to || endMs < times.from)
     return undefined;
+  // This saves downloading a base for each earlier timeline.
+  if (timeline.isArchived && upperBound(timeline, 'revision') < revisions.from) return undefined;
   return (
     bases.findLast(each => each.revision < revisions.from || each.timeMs < times.from) ?? start
   );
+}
+
+/** Bounds the entries that can pass the filter. A revision ends before the next base. */
+async function indexesFor(
+  timeline: Timeline,
+  base: Base,
+  { revisions = ALWAYS, times }: Selection,
+): Promise<Interval> {
+  const to = timeline.bases.find(({ revision }) => revision > revisions.to)?.index ?? ALWAYS.to;
+  if (times === undefined) return { from: 0, to };
+  const hasEnd = Number.isFinite(times.to);
+  const marks = await timeline.marks(base, hasEnd ? times.to : times.from);
+  // Entries that arrived late may have been written before the end of the interval.
+  const last = hasEnd ? marks.indexAt(marks.gapAt(times.to)?.toMs ?? times.to) : to;
+  return { from: marks.indexAt(times.from - 1) + 1, to: Math.min(to, last) };
 }
 
 async function* listEntries(
   timeline: Timeline,
   replay: Replay,
   selection: Selection,
+  indexes: Interval,
 ): AsyncGenerator<ListedEntry> {
-  const { times = ALWAYS, isSelected, onlyDeletes = false } = selection;
+  const { isSelected, onlyDeletes = false } = selection;
   const { marks } = replay.input;
-  const firstIndex = marks.indexAt(times.from - 1) + 1;
-  // Entries that arrived late may have been written before the end of the interval.
-  const untilMs = marks.gapAt(times.to)?.toMs ?? times.to;
-  const lastIndex = Number.isFinite(untilMs) ? marks.indexAt(untilMs) : undefined;
-  const filter = new EntryFilter(selection, { from: firstIndex, to: lastIndex ?? ALWAYS.to });
+  const filter = new EntryFilter(selection, indexes);
   const listsAll = isSelected === undefined && !onlyDeletes;
   const selectedIn = (changes: readonly Change[]): KeyWrite[] =>
     [...writesOf(changes)].filter(write => selectsWrite(selection, write));
@@ -107,7 +123,7 @@ async function* listEntries(
     (listsAll && changes.some(({ kind }) => NOTABLE.includes(kind))) ||
     selectedIn(changes).length > 0;
 
-  for await (const replayed of replay.entries(lastIndex)) {
+  for await (const replayed of replay.entries(indexes.to)) {
     const { entry, changes, revision, uncertainty, alternatives } = replayed;
     if (filter.hasEnded(replayed)) return;
     if (!filter.selects(replayed)) continue;

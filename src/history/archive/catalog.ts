@@ -1,29 +1,58 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import { damagedObject, orDamage } from './format/errors.ts';
 import type { SliceHeader } from './format/header.ts';
-import type { ArchivedBase } from './format/names.ts';
-import { findNewestSlice, listBases, readHeader } from './objects.ts';
+import { type ArchivedBase, sliceName } from './format/names.ts';
+import { findNewestSlice, findSliceBefore, listBases, readHeader } from './objects.ts';
 import type { Period } from './status.ts';
 import type { Store } from './stores/store.ts';
 
-/** What an archive holds, as far as names and a few headers tell. Both lists are oldest first. */
+/** What an archive holds, as far as names and a few headers tell. The lists are oldest first. */
 export interface Catalog {
-  /** The last slice of each timeline. None if the archive is empty. */
+  /** The last readable slice of each timeline. None if the archive is empty. */
   readonly ends: readonly SliceHeader[];
   readonly bases: readonly ArchivedBase[];
 }
 
+export interface StoredCatalog extends Catalog {
+  /** The highest number that a slice has; 0 if there is none. */
+  readonly newest: number;
+  /** The slices that would be among `ends`, but are missing or damaged. */
+  readonly unreadable: readonly { readonly number: number; readonly error: SyncerError }[];
+}
+
 /** Takes one listing of the bases, a search for the newest slice, and one header for each timeline. */
-export async function readCatalog(store: Store, signal: AbortSignal): Promise<Catalog> {
+export async function readCatalog(store: Store, signal: AbortSignal): Promise<StoredCatalog> {
   const bases = await listBases(store, signal);
   const known = Math.max(0, (bases.at(-1)?.announcer ?? 0) - 1);
   const newest =
     (await findNewestSlice(store, known, signal)) ?? (await findNewestSlice(store, 0, signal));
   const ends: SliceHeader[] = [];
+  const unreadable: StoredCatalog['unreadable'][number][] = [];
   for (let number = newest?.number ?? 0; number >= (ends.at(-1)?.oldest ?? 1);) {
-    const end = await readHeader(store, number, signal);
-    ends.unshift(end);
-    number = end.began - 1;
+    const end = await orDamage(readEnd(store, number, bases, signal));
+    if (end instanceof SyncerError) {
+      unreadable.unshift({ number, error: end });
+      number = await findSliceBefore(store, number, signal);
+    } else {
+      ends.unshift(end);
+      number = end.began - 1;
+    }
   }
-  return { ends, bases };
+  return { ends, bases, newest: newest?.number ?? 0, unreadable };
+}
+
+/** A foreign slice would hide the real timelines. So one that no base vouches for must fit the chain. */
+async function readEnd(
+  store: Store,
+  number: number,
+  bases: readonly ArchivedBase[],
+  signal: AbortSignal,
+): Promise<SliceHeader> {
+  const end = await readHeader(store, number, signal);
+  if (end.previous === undefined || basesOf({ ends: [], bases }, end).length > 0) return end;
+  const before = await orDamage(readHeader(store, end.first - 1, signal));
+  if (before instanceof SyncerError || before.id === end.previous) return end;
+  throw damagedObject(sliceName(number), 'belongs to another archive');
 }
 
 /** Returns a timeline's bases that retention has not given up. */
@@ -48,6 +77,13 @@ export function intactBasesOf(catalog: Catalog, end: SliceHeader): ArchivedBase[
   );
 }
 
+/** Returns when the later timelines begin. Any later time in this one is from a clock that was ahead. */
+export function timeLimitOf(catalog: Catalog, end: SliceHeader): number {
+  const later = catalog.ends.filter(({ number }) => number > end.number);
+  const starts = later.flatMap(each => basesOf(catalog, each)[0]?.timeMs ?? []);
+  return Math.min(...starts);
+}
+
 /** A timeline has one period, unless damage divides it. */
 export function periodsOf(catalog: Catalog): Period[] {
   const holes = catalog.ends.at(-1)?.damaged?.filter(({ only_base }) => !only_base) ?? [];
@@ -60,13 +96,15 @@ export function periodsOf(catalog: Catalog): Period[] {
       const hole = holes.find(({ first }) => first > base.announcer && first <= end.number);
       const continues =
         end.continues && isWhole && base.firstSlice === end.began && passed === end.began - 1;
+      const limitMs = timeLimitOf(catalog, end);
+      const timeOf = (timeMs: number): string => new Date(Math.min(timeMs, limitMs)).toISOString();
       periods.push({
         timeline: end.timeline,
         cluster_id: end.cluster.toString(16),
         source: end.source,
         from_revision: base.revision,
-        from: new Date(base.timeMs).toISOString(),
-        to: new Date(Math.max(hole?.intact_ms ?? end.time_ms, base.timeMs)).toISOString(),
+        from: timeOf(base.timeMs),
+        to: timeOf(Math.max(hole?.intact_ms ?? end.time_ms, base.timeMs)),
         ...(continues && { continues }),
       });
       [passed, isWhole] = [hole?.last ?? end.number, hole === undefined];

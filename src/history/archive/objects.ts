@@ -92,6 +92,23 @@ export async function findNewestSlice(
   return newest;
 }
 
+/** Returns the highest number below `number` that a slice has, or 0. */
+export async function findSliceBefore(
+  store: Store,
+  number: number,
+  signal: AbortSignal,
+): Promise<number> {
+  let found = 0;
+  for (let [step, after] = [PAGE, number]; found === 0 && after > 0; step *= 4) {
+    after = Math.max(0, number - step);
+    for await (const slice of listSlices(store, after, signal)) {
+      if (slice.number >= number) break;
+      found = slice.number;
+    }
+  }
+  return found;
+}
+
 async function listPage(
   store: Store,
   afterSlice: number,

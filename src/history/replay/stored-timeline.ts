@@ -16,7 +16,7 @@ import {
   type StoredFile,
   type TimelineFolder,
 } from '../store/layout.ts';
-import { factsFile, trustedUpTo } from '../store/source-facts.ts';
+import { factsFile, type SourceFacts, trustedUpTo } from '../store/source-facts.ts';
 import { TimeMarks } from '../store/time-marks.ts';
 import { SegmentReader } from './segment-reader.ts';
 import type { ReplayInput, Timeline } from './timeline.ts';
@@ -106,8 +106,7 @@ async function openInput(
   const { dir, clusterId } = folder;
   const facts = await factsFile(dir).read();
   if (facts === undefined) throw damaged(factsFile(dir).path, 'the file is missing');
-  const trusted = trustedUpTo(facts, base.index);
-  if (trusted < base.index) throw distrusted(trusted);
+  const trusted = requireTrusted(facts, base);
   // In this order, the segments hold every entry that has a mark.
   const marks = await readMarks(dir, base);
   const { segments } = await listFiles(dir);
@@ -128,14 +127,27 @@ async function openInput(
     await close();
     throw error;
   }
-  async function* entries(): AsyncGenerator<readonly Entry[]> {
-    for await (const batch of reader.entries(base.index, lastIndex)) {
-      const isTrusted = (batch.at(-1)?.index ?? 0) <= trusted;
-      yield isTrusted ? batch : batch.filter(({ index }) => index <= trusted);
-      if (!isTrusted) throw distrusted(trusted);
-    }
-  }
+  const entries = () => trustedEntries(reader.entries(base.index, lastIndex), trusted);
   return { snapshot, facts, marks, lastIndex, entries, [Symbol.asyncDispose]: close };
+}
+
+/** Like `trustedUpTo`, but throws HISTORY_DAMAGED if the base itself is beyond that. */
+export function requireTrusted(facts: SourceFacts, base: Base): number {
+  const trusted = trustedUpTo(facts, base.index);
+  if (trusted < base.index) throw distrusted(trusted);
+  return trusted;
+}
+
+/** Throws HISTORY_DAMAGED instead of yielding an entry after `trusted`. */
+export async function* trustedEntries(
+  batches: AsyncIterable<readonly Entry[]>,
+  trusted: number,
+): AsyncGenerator<readonly Entry[]> {
+  for await (const batch of batches) {
+    const isTrusted = (batch.at(-1)?.index ?? 0) <= trusted;
+    yield isTrusted ? batch : batch.filter(({ index }) => index <= trusted);
+    if (!isTrusted) throw distrusted(trusted);
+  }
 }
 
 function distrusted(index: number): SyncerError {

@@ -1,6 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Base } from '../store/layout.ts';
-import { CLOCK_WAS_AHEAD, isInFuture } from '../store/time-marks.ts';
+import { CLOCK_WAS_AHEAD, isInFuture, type TimeMarks } from '../store/time-marks.ts';
 import type { Timeline } from './timeline.ts';
 
 /* Finds a target in the history, or else says which targets come closest. */
@@ -45,9 +45,9 @@ export async function locate(timelines: readonly Timeline[], target: Target): Pr
 
   const { endMs = 0 } = timeline;
   if (isInFuture(endMs)) throw new SyncerError('HISTORY_RANGE', CLOCK_WAS_AHEAD);
-  const tolerance = timeline.endsInGap ? 0 : END_TOLERANCE_MS;
+  const tolerance = timeline.endsInGap || timeline.isArchived ? 0 : END_TOLERANCE_MS;
   if (at > endMs + tolerance) throw outOfRange(timelines, target, { timeline, at: endMs });
-  const marks = await timeline.marks(timeline.start);
+  const marks = await marksAround(timeline, base, at);
   const gap = marks.gapAt(at);
   if (gap !== undefined) {
     const before = (gap.fromMs ?? 0) >= timeline.start.timeMs ? gap.fromMs : undefined;
@@ -56,6 +56,15 @@ export async function locate(timelines: readonly Timeline[], target: Target): Pr
   }
   const index = Math.max(base.index, marks.indexAt(at));
   return { timeline, base, position: { kind: 'index', at: index } };
+}
+
+/** Goes back from `base` only as far as a gap at that time does. */
+async function marksAround(timeline: Timeline, base: Base, timeMs: number): Promise<TimeMarks> {
+  const marks = await timeline.marks(base, timeMs);
+  const gap = marks.gapAt(timeMs);
+  const earlier = timeline.bases[timeline.bases.indexOf(base) - 1];
+  const mayBeginEarlier = gap !== undefined && gap.fromMs === undefined;
+  return earlier && mayBeginEarlier ? await marksAround(timeline, earlier, timeMs) : marks;
 }
 
 /**
@@ -69,7 +78,8 @@ export function requireUnique(
 ): void {
   const { kind, at } = position;
   const rival = timelines.find(other => {
-    if (other.id > chosen.id) return other.start.index < chosen.lastIndex;
+    // An archive keeps the start of each later timeline, so none of them had the position.
+    if (other.id > chosen.id) return !other.isArchived && other.start.index < chosen.lastIndex;
     const mayHaveIt = other.start[kind] <= at && at <= upperBound(other, kind);
     return other.id < chosen.id && chosen.start.index < other.lastIndex && mayHaveIt;
   });
@@ -101,7 +111,14 @@ export function outOfRange(
   const next = later.map(({ start }) => valueAt(start, kind)).sort((a, b) => a - b)[0];
   const beyond = end?.timeline.endsInGap ? 'in a gap' : 'after the end';
   const text = `${describe(target)} is ${end ? beyond : 'before the start'} of the history. ${nearest(kind, [end?.at, next])}`;
-  return new SyncerError('HISTORY_RANGE', text);
+  return rangeError(text, end?.timeline);
+}
+
+/** For a target beyond the end of a timeline. Names the cause of the gap there, if it is known. */
+export function rangeError(text: string, timeline: Timeline | undefined): SyncerError {
+  const cause = timeline?.gapError;
+  if (cause === undefined) return new SyncerError('HISTORY_RANGE', text);
+  return new SyncerError(cause.code, `${cause.message}.\n${text}`, cause.details);
 }
 
 function nearest(kind: Target['kind'], values: readonly (number | undefined)[]): string {

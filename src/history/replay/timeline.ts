@@ -1,3 +1,4 @@
+import type { SyncerError } from '../../base/errors/errors.ts';
 import type { AuthState } from '../../base/model/changes.ts';
 import type { Commit } from '../../etcd/bbolt/meta.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
@@ -24,6 +25,10 @@ export interface Timeline {
   readonly lastIndex: number;
   /** True if later entries went to another timeline, even to one that has no base yet. */
   readonly endsInGap: boolean;
+  /** Why the entries in that gap cannot be read, if they were recorded. */
+  readonly gapError?: SyncerError | undefined;
+  /** True if it is read from an archive, which no longer grows, and from which every read is a download. */
+  readonly isArchived?: boolean;
   /** True if the next timeline begins with this one's last revision and data, after a switchover. */
   readonly isContinued?: boolean;
   /** Up to this revision, the writes come from a snapshot's rows; see past-revisions.ts. */
@@ -32,8 +37,8 @@ export interface Timeline {
   readonly assumption?: string | undefined;
   /** Set if the entries come from an etcd member's WAL. */
   readonly memberFiles?: MemberFiles;
-  /** Reads the time marks from a base on. */
-  marks(base: Base): Promise<TimeMarks>;
+  /** Reads the time marks from a base on: at least up to `untilMs`, and to the end of a gap there. */
+  marks(base: Base, untilMs: number): Promise<TimeMarks>;
   /** Reads the users and roles of a recorded base, without verifying the whole file. */
   authAt?(base: Base): Promise<AuthState>;
   /** Checks a recorded base's checksum in another thread. Throws HISTORY_DAMAGED. */
@@ -58,6 +63,7 @@ export interface ReplayInput extends AsyncDisposable {
   /** undefined for EMPTY_BASE. If the base has a lower revision, the replay starts within it. */
   readonly snapshot: SnapshotFile | undefined;
   readonly facts: SourceFacts;
+  /** An archive adds to them, and to the facts' readings, as its entries are read. */
   readonly marks: TimeMarks;
   /** For showing progress; 0 if unknown. */
   readonly lastIndex: number;

@@ -48,10 +48,12 @@ export interface TimeGap {
 
 /** The marks of a timeline. There can be millions, so they stay encoded. */
 export class TimeMarks {
-  readonly #bytes: Buffer;
+  #bytes: Buffer;
+  #count: number;
 
   constructor(bytes: Buffer = Buffer.alloc(0)) {
     this.#bytes = bytes;
+    this.#count = bytes.length / MARK_BYTES;
   }
 
   /** Throws HISTORY_DAMAGED. */
@@ -63,6 +65,14 @@ export class TimeMarks {
 
   get last(): TimeMark | undefined {
     return this.#at(this.#count - 1);
+  }
+
+  /** The mark must not be before the last one. */
+  append(mark: TimeMark): void {
+    const at = this.#count * MARK_BYTES;
+    if (at === this.#bytes.length) this.#bytes = Buffer.concat([this.#bytes], 2 * at + MARK_BYTES);
+    this.#bytes.set(encodeMark(mark), at);
+    this.#count += 1;
   }
 
   arrivalOf(index: number): TimeMark | undefined {
@@ -88,10 +98,6 @@ export class TimeMarks {
     while (this.#at(start - 1)?.isLate) start -= 1;
     const fromMs = this.#at(start - 1)?.timeMs;
     return fromMs === timeMs ? undefined : { fromMs, toMs: lastLate.timeMs };
-  }
-
-  get #count(): number {
-    return this.#bytes.length / MARK_BYTES;
   }
 
   #at(position: number): TimeMark | undefined {

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { toSyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyRecord, StateReader } from '../../base/model/changes.ts';
 import { required } from '../../base/util/required.ts';
@@ -7,6 +7,7 @@ import { EntryFilter } from '../entry-filter.ts';
 import { isKubernetes, metadataOf, type Owner } from '../kubernetes.ts';
 import type { Uncertainty } from '../replay/carried.ts';
 import { type KeyWrite, Replay, type Replayed, writesOf } from '../replay/replay.ts';
+import { rangeError } from '../replay/target.ts';
 import type { Timeline } from '../replay/timeline.ts';
 import { ALWAYS, type Interval, type Selection, selectsWrite } from '../selection.ts';
 import { compactedWrites } from './compacted-writes.ts';
@@ -197,7 +198,7 @@ export class RevertPlan implements UndoPlan, AsyncDisposable {
     const next = timelines.find(({ id }) => id > (span.at(-1)?.timeline.id ?? 0));
     const rest = next ? `, and after a gap those from ${next.start.revision + 1} on` : '';
     const text = `the history does not have all of revisions ${from} to ${to}. The nearest that can be undone are those up to ${this.endRevision}${rest}.`;
-    throw new SyncerError('HISTORY_RANGE', text);
+    throw rangeError(text, span.at(-1)?.timeline);
   }
 
   async #readPart({ timeline, base, indexes }: SpanPart): Promise<void> {
@@ -225,7 +226,7 @@ export class RevertPlan implements UndoPlan, AsyncDisposable {
       if (timeline.endsInGap) this.blindSpot = 'the history has a gap';
     } catch (error) {
       const { code, message } = toSyncerError(error);
-      if (code !== 'HISTORY_DAMAGED' || !hasEnded()) throw error;
+      if (!(code === 'HISTORY_DAMAGED' || code === 'ARCHIVE_DAMAGED') || !hasEnded()) throw error;
       this.blindSpot = message;
       this.#isDamaged = true;
     }

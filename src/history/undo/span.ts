@@ -66,7 +66,8 @@ export async function earliestTime(
   if (first === undefined || !times?.from || times.from > first.start.timeMs) return undefined;
   const { start } = first;
   // The entries that arrived while catching up may be older than `times`.
-  return ((await first.marks(start)).gapAt(start.timeMs)?.toMs ?? start.timeMs) + 1;
+  const marks = await first.marks(start, start.timeMs);
+  return (marks.gapAt(start.timeMs)?.toMs ?? start.timeMs) + 1;
 }
 
 /** Returns the revisions that etcd compacted between one snapshot and the next. */

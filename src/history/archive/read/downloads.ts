@@ -1,0 +1,111 @@
+import { createHash } from 'node:crypto';
+import { createWriteStream } from 'node:fs';
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { startTask } from '../../../base/tasks.ts';
+import type { Workspace } from '../../replay/workspace.ts';
+import { damagedObject } from '../format/errors.ts';
+import { MAX_HEADER_BYTES, type SliceHeader } from '../format/header.ts';
+import type { Identity } from '../format/keys.ts';
+import { sliceName } from '../format/names.ts';
+import { unseal } from '../format/seal.ts';
+import { MAX_SLICE_BYTES, type SealedSlice, verifySlice } from '../format/slice.ts';
+import type { Store } from '../stores/store.ts';
+
+/** Lets the disk write while the next chunks are decrypted. */
+const BUFFERED_BYTES = 4 * 1024 ** 2;
+
+export type Announcement = NonNullable<SliceHeader['base']>;
+
+/** Keeps objects in a workspace, because a command reads the same entries several times. */
+export class Downloads {
+  readonly #store: Store;
+  readonly #workspace: Workspace;
+  readonly #dir: string;
+  /** The files, by the object's name. A failed download is forgotten. */
+  readonly #files = new Map<string, Promise<string>>();
+  #count = 0;
+
+  private constructor(store: Store, workspace: Workspace, dir: string) {
+    this.#store = store;
+    this.#workspace = workspace;
+    this.#dir = dir;
+  }
+
+  static async create(store: Store, workspace: Workspace): Promise<Downloads> {
+    return new Downloads(store, workspace, await mkdtemp(join(workspace.dir, 'archive-')));
+  }
+
+  /** Never rejects: `slice` tries again, and reports the failure. */
+  async prefetch(number: number): Promise<void> {
+    await Promise.allSettled([this.#sliceFile(number)]);
+  }
+
+  async slice(number: number): Promise<SealedSlice> {
+    return verifySlice(number, await readFile(await this.#sliceFile(number)));
+  }
+
+  /** Returns the path of the snapshot. One pass downloads, verifies, decrypts and decompresses it. */
+  base(announced: Announcement, identities: readonly Identity[]): Promise<string> {
+    const { name, database_bytes: maxBytes } = announced;
+    return this.#once(name, async path => {
+      await this.#workspace.requireSpace(maxBytes);
+      const sealed = verified(this.#chunks(name, announced.bytes), announced);
+      await writeFile(path, unseal(sealed, { name, identities, maxBytes }));
+    });
+  }
+
+  #sliceFile(number: number): Promise<string> {
+    const name = sliceName(number);
+    return this.#once(name, async path => {
+      await this.#workspace.keepSpace();
+      await writeFile(path, this.#chunks(name, MAX_HEADER_BYTES + MAX_SLICE_BYTES));
+    });
+  }
+
+  #once(name: string, download: (path: string) => Promise<void>): Promise<string> {
+    return this.#files.getOrInsertComputed(name, async () => {
+      const path = join(this.#dir, String(++this.#count));
+      try {
+        await download(path);
+        return path;
+      } catch (error) {
+        this.#files.delete(name);
+        await rm(path, { force: true });
+        throw error;
+      }
+    });
+  }
+
+  async *#chunks(name: string, maxBytes: number): AsyncGenerator<Buffer> {
+    const body = await this.#store.read(name, this.#workspace.signal);
+    if (body === undefined) throw damagedObject(name, 'is missing');
+    let bytes = 0;
+    for await (const chunk of body) {
+      bytes += chunk.length;
+      if (bytes > maxBytes) throw damagedObject(name, `has more than ${maxBytes} bytes`);
+      yield chunk;
+    }
+  }
+}
+
+async function* verified(
+  chunks: AsyncIterable<Buffer>,
+  { name, bytes, sha256 }: Announcement,
+): AsyncGenerator<Buffer> {
+  using task = startTask('downloading a base', 'bytes', bytes);
+  const hash = createHash('sha256');
+  for await (const chunk of chunks) {
+    hash.update(chunk);
+    task.advance(chunk.length);
+    yield chunk;
+  }
+  if (task.done < bytes) throw damagedObject(name, 'is truncated');
+  if (hash.digest('hex') !== sha256)
+    throw damagedObject(name, 'has been altered: its checksum does not match');
+}
+
+function writeFile(path: string, chunks: AsyncIterable<Buffer>): Promise<void> {
+  return pipeline(chunks, createWriteStream(path, { mode: 0o600, highWaterMark: BUFFERED_BYTES }));
+}
