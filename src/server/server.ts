@@ -1,14 +1,8 @@
-import { ErrorLog } from '../base/errors/error-log.ts';
-import { errorText, toSyncerError } from '../base/errors/errors.ts';
-import { Metrics } from '../base/metrics.ts';
 import { resolver } from '../base/net/lookup.ts';
-import { RecorderWatches } from '../base/recorder-watches.ts';
 import { runningTasks } from '../base/tasks.ts';
 import { required } from '../base/util/required.ts';
-import { latestClockMs } from '../clusters/member-clocks.ts';
-import { configurationOf } from '../config/configuration.ts';
 import type { Context } from '../config/context.ts';
-import { configuredHosts, hostsOf } from '../config/hosts.ts';
+import { hostsOf } from '../config/hosts.ts';
 import { findOptionBlockers } from '../promotion/option-blockers.ts';
 import {
   failoverWith,
@@ -20,25 +14,19 @@ import type { PromotionStatus } from '../promotion/types.ts';
 import { blockedBy, type FailoverStatus } from '../status/failover-status.ts';
 import { afterConfirmation } from '../status/primary-status.ts';
 import { isRehearsalOpen } from '../status/rehearsal-status.ts';
-import { HistoryRecorder } from '../history/record/recorder.ts';
-import { forgetLastError, lastErrorFile } from '../storage/data-dir/last-error.ts';
-import { RunningTime } from '../storage/data-dir/running-time.ts';
-import { CATCH_UP_RETENTION_MS, Saves } from '../storage/saves/saves.ts';
-import { httpOptionsOf } from './admin-client.ts';
+import { Saves } from '../storage/saves/saves.ts';
 import type { Companion, CreateCompanion, PairFacts } from './companion.ts';
 import { ActiveAnswer } from './forward/active-answer.ts';
 import { Forwarder } from './forward/forwarder.ts';
 import { healthRoutes } from './http/health-routes.ts';
-import { logLevelRoutes } from './http/log-level-routes.ts';
-import { pageRoutes } from './http/page-routes.ts';
 import { promotionRoutes } from './http/promotion-routes.ts';
-import { HttpServer } from './http/server.ts';
 import type { Mode, ModeContext } from './mode.ts';
 import { OperationController } from './operations/controller.ts';
 import { PromotionQueue } from './operations/promotion-queue.ts';
 import { type Endpoint, operationEndpoints, routeOf } from './operations/routes.ts';
 import { ClientWatch } from './restarts/client-watch.ts';
 import { cutOffOf, predictLoss, withRestarts } from './restarts/facts.ts';
+import { Shell, type WhileLocked } from './shell.ts';
 import { buildStatus, type ModeStatus } from './status/build-status.ts';
 import { exportMetrics } from './status/export-metrics.ts';
 import { timeOf } from './status/figures.ts';
@@ -46,12 +34,10 @@ import { overviewOf } from './status/overview/overview.ts';
 import { summaryOf } from './status/overview/summary.ts';
 import { checkpointPrefixHash } from './status/prefix-hash.ts';
 import { BlackHoleWatch } from './status/probes/black-hole-watch.ts';
-import { CertificateWatch } from './status/probes/certificate-watch.ts';
 import { ClientPortWatch } from './status/probes/client-port-watch.ts';
 import { EndpointWatch } from './status/probes/endpoint-watch.ts';
 import { etcdProbes } from './status/probes/etcd-probes.ts';
 import { LossWatch } from './status/probes/loss-watch.ts';
-import { watchNames } from './status/probes/name-watch.ts';
 import { PrimaryWatch } from './status/probes/primary-watch.ts';
 import { SaveWatch } from './status/probes/save-watch.ts';
 import { SpotCheck } from './status/probes/spot-check.ts';
@@ -68,28 +54,26 @@ import { withResolvedErrors } from './status/verdict/resolved-errors.ts';
 import { VerdictTracker, withoutCommand } from './status/verdict/verdict.ts';
 
 /*
- * The process shell: everything about a running etcd-syncer that does not depend on its mode. Read this file, then mode.ts.
+ * Everything about a service with a standby that does not depend on its mode. Read this file, then mode.ts.
  */
 
 const SAMPLE_MS = 1_000;
 /** As long as the spot check may take. */
 const REFRESH_MS = 3_000;
 
-/** Runs a mode, and owns the data directory's lock, the HTTP port and admin socket, metrics, status and the operations. */
+/** Runs a mode in a `Shell`, and owns the status, its probes and the operations. */
 export class Server<M extends Mode = Mode> {
   readonly mode: M;
   readonly #context: ModeContext;
   readonly #companion: Companion | undefined;
-  readonly #http: HttpServer;
+  readonly #shell: Shell;
   readonly #operationEndpoints: readonly Endpoint[];
   readonly #forwarder: Forwarder;
   readonly #activeAnswer: ActiveAnswer;
   readonly #spotCheck = new SpotCheck(() => this.#activeAnswer.confirm());
   readonly #recorder: Recorder;
-  readonly #certificates: CertificateWatch;
   readonly #blackHoles: BlackHoleWatch;
   readonly #workspace: WorkspaceWatch;
-  readonly #runningTime: RunningTime;
   readonly #saves: SaveWatch;
   readonly #caughtUp: CaughtUpTime;
   readonly #clients: ClientWatch;
@@ -99,57 +83,33 @@ export class Server<M extends Mode = Mode> {
   readonly #endpoints = new EndpointWatch();
   readonly #verdicts = new VerdictTracker();
   readonly #replicated = new ReplicatedTime();
-  readonly #abort = new AbortController();
-  readonly #startedMs = performance.now();
-  /** Aborted when `run` ends. */
-  readonly #ended = new AbortController();
 
   /** @param host a command prints the error that ends its operation, so that is not also logged */
   constructor(
-    { config, environment, logger }: Context,
+    context: Context,
     createMode: (context: ModeContext) => M,
     host: 'service' | 'command' = 'service',
     createCompanion?: CreateCompanion,
   ) {
-    const metrics = new Metrics(configurationOf(config));
-    const errors = new ErrorLog(
-      host === 'command' ? logger.child({}, { level: 'silent' }) : logger,
-      metrics,
-    );
-    const promotions = new PromotionQueue(request => this.mode.startPromotion(request));
-    const { signal } = this.#abort;
+    const { config, logger } = context;
     const currentConfig = async () => (await this.mode.currentConfig?.()) ?? config;
-    const retentionMs = config.historyRetention * 1_000;
-    const longestRetentionMs = Math.max(retentionMs, CATCH_UP_RETENTION_MS);
-    const expiry = new RunningTime(config.dataDir, longestRetentionMs, logger);
-    this.#runningTime = expiry;
-    const history =
-      config.historyRetention > 0
-        ? new HistoryRecorder({
-            root: config.dataDir.timelines,
-            retentionMs,
-            expiry,
-            sourceTimeMs: async () => await latestClockMs(await currentConfig(), logger),
-            maxBytes: config.logMaxSize,
-            logger,
-            errors,
-          })
-        : undefined;
     const status = (): AssessedStatus => this.status();
     const facts = (): Status => this.#facts();
+    const members = (): readonly string[] => facts().source.peers.map(({ url }) => url);
+    this.#shell = new Shell(context, {
+      currentConfig,
+      members,
+      // `promote` on a passive instance goes to the active one.
+      otherHosts: () => hostsOf([this.mode.status().ha?.writer?.url]),
+      errorLogger: host === 'command' ? logger.child({}, { level: 'silent' }) : undefined,
+    });
+    const { errors, metrics, signal } = this.#shell.context;
+    const promotions = new PromotionQueue(request => this.mode.startPromotion(request));
     this.#context = {
-      config,
-      environment,
-      logger,
-      errors,
-      metrics,
-      history,
-      expiry,
+      ...this.#shell.context,
       operations: new OperationController(errors),
       promotions,
-      recorderWatches: new RecorderWatches(),
       observedLoss: () => this.#loss.lossIn(facts()),
-      signal,
     };
     this.mode = createMode(this.#context);
     this.#companion = createCompanion?.(this.#context, this.mode, () => this.#pairFacts());
@@ -159,18 +119,15 @@ export class Server<M extends Mode = Mode> {
     this.#activeAnswer = new ActiveAnswer(this.#context, this.mode);
 
     exportMetrics(metrics, status);
-    metrics.set('etcd_syncer_log_max_bytes', config.logMaxSize);
     metrics.collect(() => this.mode.collectMetrics());
     this.#recorder = new Recorder(logger);
-    const members = (): readonly string[] => facts().source.peers.map(({ url }) => url);
-    this.#certificates = new CertificateWatch({ config: currentConfig, members, metrics, logger });
     const probes = async () => [
       ...etcdProbes(await currentConfig(), members(), logger),
       ...((await this.mode.pathProbes?.()) ?? []),
     ];
     this.#blackHoles = new BlackHoleWatch({ status, probes, errors, logger });
     this.#workspace = new WorkspaceWatch(config.dataDir.path);
-    this.#saves = new SaveWatch(new Saves(config.dataDir), expiry, logger);
+    this.#saves = new SaveWatch(new Saves(config.dataDir), this.#shell.runningTime, logger);
     this.#caughtUp = new CaughtUpTime(currentConfig);
     const { openDestination, readPromotion } = this.mode;
     this.#primary = new PrimaryWatch(this.#context, {
@@ -182,13 +139,10 @@ export class Server<M extends Mode = Mode> {
     this.#clients = new ClientWatch(this.#context, { facts, currentConfig });
     this.#clientPorts = new ClientPortWatch(this.#context, currentConfig);
     this.#loss = new LossWatch(this.#context, { facts, currentConfig });
-    this.#http = new HttpServer(httpOptionsOf(config), logger, error => errors.record(error));
-    this.#http.add(
+    this.#shell.http.add(
       ...promotionRoutes(promotions, () => this.#promotionOptions(this.mode.status())),
       ...this.#operationEndpoints.map(routeOf),
       this.#recorder.route,
-      ...logLevelRoutes(logger),
-      ...pageRoutes(),
       ...healthRoutes(metrics, {
         status,
         refresh: () => {
@@ -198,7 +152,7 @@ export class Server<M extends Mode = Mode> {
         freshStatus: () => this.#freshStatus(),
         withSummary: current =>
           withCompleteCommands({ ...current, summary: summaryOf(current) }, config),
-        ready: () => !this.#ended.signal.aborted && this.mode.isReady,
+        ready: () => !this.#shell.ended.aborted && this.mode.isReady,
         promoted: () => {
           const current = facts();
           const { phase, ha } = current;
@@ -216,78 +170,39 @@ export class Server<M extends Mode = Mode> {
     );
   }
 
-  /**
-   * Runs until `stop`, or rejects with the SyncerError that ended replication.
-   *
-   * @param whileLocked starts something that needs the data directory's lock
-   */
-  async run(whileLocked?: () => Promise<AsyncDisposable>): Promise<void> {
-    const { config, errors, metrics, history, signal } = this.#context;
+  /** Runs until `stop`, or rejects with the SyncerError that ended replication. */
+  async run(whileLocked?: WhileLocked): Promise<void> {
     const sampling = setInterval(() => this.#sample(), SAMPLE_MS).unref();
+    this.#shell.ended.addEventListener('abort', () => clearInterval(sampling));
+    await this.#shell.run(() => this.#runLocked(), whileLocked);
+  }
+
+  async #runLocked(): Promise<void> {
+    const { history, operations, signal } = this.#context;
+    this.#blackHoles.start(this.#shell.ended);
+    await using _workspace = this.#workspace.start();
+    await using _runningTime = await this.#shell.runningTime.start();
+    await using _saves = this.#saves.start();
+    await using _caughtUp = this.#caughtUp.start(this.#context.logger);
+    await using _endpoints = this.#endpoints.start(this.#context);
+    await using _primary = await this.#primary.start();
+    await using _clientPorts = this.#clientPorts.start();
+    await using _loss = this.#loss.start();
+    await using _clients = await this.#clients.start();
+    await using _activeAnswer = this.#activeAnswer.start();
+    await using _history = history?.start();
+    await using _companion = this.#companion?.start();
     try {
-      await this.#http.listen();
-      this.#certificates.start(this.#ended.signal);
-      this.#blackHoles.start(this.#ended.signal);
-      await using _lock = await config.dataDir.lock();
-      await using _caller = await whileLocked?.();
-      await using _ = await this.#http.listenOnAdminSocket(config.dataDir);
-      await using _names = await this.#watchNames();
-      await using _workspace = this.#workspace.start();
-      await using _runningTime = await this.#runningTime.start();
-      await using _saves = this.#saves.start();
-      await using _caughtUp = this.#caughtUp.start(this.#context.logger);
-      await using _endpoints = this.#endpoints.start(this.#context);
-      await using _primary = await this.#primary.start();
-      await using _clientPorts = this.#clientPorts.start();
-      await using _loss = this.#loss.start();
-      await using _clients = await this.#clients.start();
-      await using _activeAnswer = this.#activeAnswer.start();
-      await using _history = history?.start();
-      await using _companion = this.#companion?.start();
+      await this.#shell.keepingLastError(() => this.mode.run()).finally(() => operations.close());
+    } finally {
       // A promotion ends a passive instance, through which `promote` may be following it.
-      await this.#runMode().finally(() => this.#forwarder.idle(signal));
-    } catch (error) {
-      if (signal.aborted && error === signal.reason) return;
-      throw errors.record(toSyncerError(error));
-    } finally {
-      this.#ended.abort();
-      clearInterval(sampling);
-      await this.#http.close();
-      metrics.close();
+      await this.#forwarder.idle(signal);
     }
-  }
-
-  /** Leaves the error that ends the mode in the data directory, where `status` finds it. */
-  async #runMode(): Promise<void> {
-    const { config, logger, operations, signal } = this.#context;
-    await forgetLastError(config.dataDir, logger);
-    try {
-      await this.mode.run();
-    } catch (error) {
-      const { code, message } = toSyncerError(error);
-      if (!signal.aborted)
-        await lastErrorFile(config.dataDir)
-          .write({ code, message, at: new Date().toISOString() })
-          .catch(cause => logger.warn({ reason: errorText(cause) }, 'could not record the error'));
-      throw error;
-    } finally {
-      await operations.close();
-    }
-  }
-
-  #watchNames(): Promise<AsyncDisposable> {
-    const { config, logger } = this.#context;
-    // `promote` on a passive instance goes to the active one.
-    const hosts = (): readonly string[] => [
-      ...configuredHosts(config),
-      ...hostsOf([this.mode.status().ha?.writer?.url]),
-    ];
-    return watchNames({ resolver, file: config.dataDir.addresses, hosts, logger });
   }
 
   /** Makes `run` return once the writes in flight are confirmed, or after a timeout. */
   stop(): void {
-    this.#abort.abort();
+    this.#shell.stop();
   }
 
   /** Answers a command in the same process, which does not call `run`, and ends with `close`. */
@@ -387,8 +302,8 @@ export class Server<M extends Mode = Mode> {
     const { config, errors, promotions } = this.#context;
     const modeStatus = this.mode.status();
     const phase =
-      promotions.current?.phase ?? (this.#ended.signal.aborted ? 'stopped' : modeStatus.phase);
-    const uptimeSeconds = Math.floor((performance.now() - this.#startedMs) / 1_000);
+      promotions.current?.phase ?? (this.#shell.ended.aborted ? 'stopped' : modeStatus.phase);
+    const { uptimeSeconds } = this.#shell;
     const { throughput } = this.#recorder;
     const common = buildStatus(phase, uptimeSeconds, errors.recent, modeStatus, config, throughput);
     const promotion = promotions.current?.status;

@@ -4,10 +4,12 @@ import { type TlsErrorHandler, TlsSource } from '../../base/tls/tls.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import { peerFilesOf } from '../../config/load.ts';
+import { advertiseUrls } from '../../config/own-urls.ts';
 import { DatabaseSizes } from '../../download/database-sizes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { discover, STRAGGLER_MS } from '../../transport/discovery.ts';
 import { PeerHttp } from '../../transport/peer-http.ts';
+import { verifyPeerUrls } from '../../transport/verify-peer-urls.ts';
 import { verifyFormerLearner } from './former-learner.ts';
 import { findCluster, peersOf } from './learner-member.ts';
 import { watchPeerCertificate } from './peer-certificate.ts';
@@ -48,6 +50,16 @@ export async function openSource(
   const kept = opened.move();
   const close = (): void => kept.dispose();
   return { http, peerTls, client, reference, sizes, close, [Symbol.dispose]: close };
+}
+
+/** Checks that the learner's port is free, and that its advertised URLs lead there. */
+export async function verifyOwnPeerUrls(
+  { config, logger }: Context,
+  { http, peerTls: tls }: SourceAccess,
+  signal: AbortSignal,
+): Promise<void> {
+  const urls = { listenUrls: config.listenPeerUrls, advertiseUrls: advertiseUrls(config) };
+  await verifyPeerUrls({ ...urls, http, tls, logger, signal });
 }
 
 /** Returns the source's cluster ID and member IDs, using its client API and peer ports. */

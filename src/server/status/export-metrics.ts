@@ -7,6 +7,7 @@ import { ROLES } from '../../status/ha-status.ts';
 import { OLD_SOURCE_STATES, type OldSourceStatus } from '../../status/old-source-status.ts';
 import { PHASES } from '../../status/phase.ts';
 import type { SwitchoverStatus } from '../../status/switchover-status.ts';
+import type { ArchivedSource, ArchiveServiceStatus } from './archive-service.ts';
 import { exportArchive } from './archive.ts';
 import { configurationIn, hasLag, POSITIONS } from './figures.ts';
 import type { Status } from './status.ts';
@@ -17,17 +18,31 @@ const OUTCOMES: readonly Outcome['kind'][] = ['applied', 'refused', 'none', 'amb
 
 /** Derives the metrics from the status on every scrape. */
 export function exportMetrics(metrics: Metrics, status: () => Status): void {
-  metrics.set('etcd_syncer_build_info', 1, { version: VERSION, commit: COMMIT });
   // Start counters at 0: Prometheus sees no increase in a series that first appears with its first
   // event.
-  for (const granted of ['true', 'false']) metrics.add('etcd_syncer_votes_total', 0, { granted });
   for (const outcome of OUTCOMES) metrics.add('etcd_syncer_entries_total', 0, { outcome });
-  metrics.collect(() => exportStatus(metrics, status()));
+  exportServiceMetrics(metrics, status, current => exportStatus(metrics, current));
+}
+
+/** The part of that which a service without a standby has too. */
+export function exportServiceMetrics<S extends Status | ArchiveServiceStatus>(
+  metrics: Metrics,
+  status: () => S,
+  exportRest: (current: S) => void,
+): void {
+  metrics.set('etcd_syncer_build_info', 1, { version: VERSION, commit: COMMIT });
+  for (const granted of ['true', 'false']) metrics.add('etcd_syncer_votes_total', 0, { granted });
+  metrics.collect(() => {
+    const current = status();
+    for (const phase of PHASES)
+      metrics.set('etcd_syncer_phase', current.phase === phase ? 1 : 0, { phase });
+    exportSource(metrics, current.source);
+    exportHistory(metrics, current.history);
+    exportRest(current);
+  });
 }
 
 function exportStatus(metrics: Metrics, current: Status): void {
-  for (const phase of PHASES)
-    metrics.set('etcd_syncer_phase', current.phase === phase ? 1 : 0, { phase });
   metrics.replace(
     'etcd_syncer_condition',
     (current.conditions ?? []).map(({ name, state }) => [{ condition: name, state }, 1]),
@@ -40,7 +55,6 @@ function exportStatus(metrics: Metrics, current: Status): void {
   }
   metrics.set('etcd_syncer_bootstrap_writes', current.bootstrap?.writes ?? 0);
   exportHa(metrics, current.ha);
-  exportHistory(metrics, current.history);
   exportArchive(metrics, current.archive, configurationIn(current));
   exportOldSource(metrics, current.old_source);
   const { started_at, failover_seconds } = current.rehearsal ?? {};
@@ -63,8 +77,13 @@ function exportStatus(metrics: Metrics, current: Status): void {
   const leases = { waiting, alive, revoked, gone, unknown };
   for (const [outcome, count] of Object.entries(leases))
     metrics.set('etcd_syncer_promotion_leases', count, { outcome });
-  const { peers, silent_seconds } = current.source;
-  metrics.set('etcd_syncer_source_connected', Number(current.source.connected));
+}
+
+function exportSource(
+  metrics: Metrics,
+  { connected, silent_seconds, peers = [] }: Omit<ArchivedSource, 'kind'>,
+): void {
+  metrics.set('etcd_syncer_source_connected', Number(connected));
   metrics.set('etcd_syncer_source_silent_seconds', silent_seconds);
   metrics.set('etcd_syncer_peer_streams', peers.filter(peer => peer.msgappStream).length, {
     stream: 'msgapp',

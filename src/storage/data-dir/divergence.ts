@@ -55,7 +55,7 @@ export async function detectLostHistory(
   await pause(RECHECK_MS, signal);
   const commit = (await readCommit()) ?? index;
   if (commit >= index) return undefined;
-  const text = `the primary has only committed up to entry ${commit}, but the standby already has entry ${index}`;
+  const text = `the primary has only committed up to entry ${commit}, but etcd-syncer has already received entry ${index}`;
   return new SyncerError('SOURCE_HISTORY_DIVERGED', text);
 }
 

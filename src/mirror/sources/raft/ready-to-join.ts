@@ -6,12 +6,10 @@ import { destinationCluster } from '../../../clusters/cluster.ts';
 import { PrimaryStore } from '../../../clusters/primary/store.ts';
 import type { Context } from '../../../config/context.ts';
 import { keyFilterOf } from '../../../config/key-filter.ts';
-import { advertiseUrls } from '../../../config/own-urls.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
-import type { SourceAccess } from '../../../learner/membership/source-access.ts';
+import { type SourceAccess, verifyOwnPeerUrls } from '../../../learner/membership/source-access.ts';
 import { checkDisk } from '../../../preflight/host.ts';
 import type { Storage } from '../../../storage/data-dir/storage.ts';
-import { verifyPeerUrls } from '../../../transport/verify-peer-urls.ts';
 import { checkDestinationPermissions, checkRequestLimits } from '../../preflight/destination.ts';
 import { type LocalRehearsal, localRehearsal } from '../../rehearsal/local-record.ts';
 import { withoutPromotion } from '../../rehearsal/take-back.ts';
@@ -41,10 +39,7 @@ export async function checkReadyToJoin(context: Context, options: ReadinessOptio
   const { config, logger } = context;
   const { source, storage, signal, onRetry } = options;
   if (storage === undefined) await checkDisk(config);
-  const { listenPeerUrls: listenUrls } = config;
-  const { http, peerTls: tls } = source;
-  const urls = { listenUrls, advertiseUrls: advertiseUrls(config) };
-  await verifyPeerUrls({ ...urls, http, tls, logger, signal });
+  await verifyOwnPeerUrls(context, source, signal);
   // Receiving must not depend on what a test has done to the standby.
   const rehearsal = await localRehearsal(config.dataDir).read();
   if (rehearsal !== undefined && !(await hasEnded(context, rehearsal, source.client))) return;

@@ -9,8 +9,13 @@ const NAME_FIELDS: ReadonlySet<string> = new Set(['subject', 'name', 'key']);
 /** A member can advertise any text as its URL. */
 const PLAIN_URL = /^https?:\/\/[\w.:[\]-]+$/;
 
+type Clusters = Pick<Status, 'direction' | 'switchover' | 'member_lists'>;
+
 /** Completes every command that the status suggests, so that it works as printed on this host. */
-export function withCompleteCommands<T extends Status>(status: T, given: Config): T {
+export function withCompleteCommands<T extends Pick<Status, 'last_errors'> & Clusters>(
+  status: T,
+  given: Config,
+): T {
   const isReversed = isReversedIn(status);
   const { source, destination } = status.member_lists ?? {};
   const config = {

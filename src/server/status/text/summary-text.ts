@@ -72,7 +72,7 @@ export function formatSummary(status: AssessedStatus, terminal: Terminal = {}): 
 }
 
 /** @param rank that of the detail */
-function answerParts(
+export function answerParts(
   label: string,
   { state, text, detail }: Answer,
   rank: Rank,
@@ -86,7 +86,7 @@ function answerParts(
   ];
 }
 
-function verdictParts({ verdict }: Summary, terminal: Terminal): Part[] {
+export function verdictParts({ verdict }: Pick<Summary, 'verdict'>, terminal: Terminal): Part[] {
   const { state, text, since, detail } = verdict;
   const ranks = ['always', 'always', 'essential', 'essential'] as const;
   const facts = [since && `Since ${formatTime(since)}.`, detail].filter(Boolean).join(' ');
@@ -176,7 +176,7 @@ function otherRows(
   ];
 }
 
-function rowPart([name, value = '']: Row, ranks: readonly Rank[], terminal: Terminal): Part {
+export function rowPart([name, value = '']: Row, ranks: readonly Rank[], terminal: Terminal): Part {
   const indent = Math.max(INDENT, name.length + 2);
   return labelled(name.padEnd(indent), indent, value, ranks, terminal);
 }

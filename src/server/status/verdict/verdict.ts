@@ -134,7 +134,7 @@ export function withoutCommand(verdict: Verdict): Verdict {
 const NEEDS = { source: 'primary', destination: 'standby', here: 'repair' } as const;
 
 /** Gives every verdict that is not good a next step, and renders the advice from that step. */
-function withNextStep(verdict: Verdict): Verdict {
+export function withNextStep(verdict: Verdict): Verdict {
   const { state, side = 'here', action: text, code } = verdict;
   if (state === 'good' && verdict.next_step === undefined && text === undefined) return verdict;
   const isOutage = !isErrorCode(code) || isRetried(code);
