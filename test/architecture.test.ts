@@ -36,6 +36,7 @@ const FOLDERS = [
   'modes',
   'mirror',
   'replica',
+  'archive',
   'gateway',
   'init',
   'cli',
@@ -129,9 +130,9 @@ test('imports point down', () => {
   expect(imports((from, to) => level(to) > level(from))).toEqual([]);
 });
 
-test('the two modes and the gateway do not import each other', () => {
+test('the two modes, the archive and the gateway do not import each other', () => {
   const modeOf = (file: string): string | undefined =>
-    ['mirror', 'replica', 'gateway'].find(name => name === folderOf(file));
+    ['mirror', 'replica', 'archive', 'gateway'].find(name => name === folderOf(file));
   const crosses = (from: string, to: string): boolean =>
     modeOf(from) !== undefined && modeOf(to) !== undefined && modeOf(from) !== modeOf(to);
   expect(imports(crosses)).toEqual([]);

@@ -1,11 +1,8 @@
-import { fork } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdir, rm } from 'node:fs/promises';
-import { fileURLToPath } from 'node:url';
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
-import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { errorText, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
-import { listTasks, type TaskStatus } from '../../base/tasks.ts';
+import { Condition } from '../../base/util/condition.ts';
 import type { Damage } from '../replay/verify.ts';
 import {
   awaitedSwitchover,
@@ -21,9 +18,9 @@ import {
   reserveBytes,
   type Usage,
 } from '../store/retention.ts';
+import { type HistoryJob, runInChild } from './base-jobs.ts';
 import type { LogTap } from './log-tap.ts';
 
-const PROGRAM = fileURLToPath(new URL('./base-process.js', import.meta.url));
 /** A database is on disk up to three times while a base is made, and twice more in the reserve. */
 const COPIES_ON_DISK = 5;
 /** Clients wait until a switchover has ended, so its base is computed afterwards, or after this long. */
@@ -32,21 +29,6 @@ const SWITCHOVER_MS = 10_000;
 const SILENCE_MS = 10_000;
 /** After these errors, the entries cannot lead to a new base. */
 const DAMAGE: readonly ErrorCode[] = ['HISTORY_DAMAGED', 'POISON_TXN', 'SOURCE_ENTRY_UNKNOWN'];
-
-/** What base-process.ts does. A snapshot's `index` defaults to the one stored in it. */
-export type BaseJob = { readonly root: string; readonly dir: string; readonly timeMs: number } & (
-  | { readonly kind: 'import'; readonly file: string; readonly index?: number }
-  | { readonly kind: 'roll'; readonly index: number }
-  | { readonly kind: 'inherit' }
-);
-
-/** The tasks are sent regularly, so they are also a sign of life. */
-export type BaseMessage = { readonly tasks: readonly TaskStatus[] } | BaseFailure;
-
-interface BaseFailure {
-  readonly code: ErrorCode;
-  readonly message: string;
-}
 
 interface BaseMakerOptions extends Limits {
   readonly root: string;
@@ -69,6 +51,9 @@ export class BaseMaker {
   #reportedAtMs: number | undefined;
   /** A base that cannot be rolled forward. */
   #deadEnd: { readonly path: string | undefined; readonly reason: string } | undefined;
+  /** Downloads are numbered as they begin. One with the number `wanted`, or a later one, must succeed. */
+  readonly #downloads = { begun: 0, done: 0, wanted: 0 };
+  readonly #downloaded = new Condition();
 
   constructor(options: BaseMakerOptions, onFailed: (error: unknown) => void) {
     this.#options = options;
@@ -116,6 +101,14 @@ export class BaseMaker {
     this.#running = { abort, done };
   }
 
+  /** Resolves once a snapshot that was taken after this call has been downloaded. */
+  async download(signal: AbortSignal): Promise<void> {
+    const downloads = this.#downloads;
+    const wanted = downloads.begun + 1;
+    downloads.wanted = wanted;
+    await this.#downloaded.until(() => downloads.done >= wanted, { signal });
+  }
+
   async cancel(): Promise<void> {
     this.#running?.abort.abort();
     await this.#running?.done;
@@ -140,7 +133,8 @@ export class BaseMaker {
     }
     const base = current.bases.at(-1);
     const damagedFile = damage.find(each => each.base === base?.path)?.file;
-    if (base !== undefined && base.path !== this.#deadEnd?.path && damagedFile === undefined) {
+    const canRoll = base !== undefined && base.path !== this.#deadEnd?.path && !damagedFile;
+    if (canRoll && !(tap.isCurrent && this.#downloads.done < this.#downloads.wanted)) {
       const isDue = isBaseDue(current, usage.nowMs, this.#options);
       return isDue ? signal => this.#roll(current, tap, signal) : undefined;
     }
@@ -149,7 +143,12 @@ export class BaseMaker {
       return undefined;
     // A source that the log is not keeping up with may have another history by now.
     if (!tap.isCurrent) return undefined;
-    return signal => this.#download(current, tap, usage.freeBytes, signal);
+    return async signal => {
+      const number = ++this.#downloads.begun;
+      await this.#download(current, tap, usage.freeBytes, signal);
+      this.#downloads.done = number;
+      this.#downloaded.notify();
+    };
   }
 
   async #import(dir: string, file: ReceivedFile, signal: AbortSignal): Promise<void> {
@@ -206,33 +205,12 @@ export class BaseMaker {
     if (tap.dir === dir) await this.#run({ kind: 'import', root, dir, file, timeMs }, signal);
   }
 
-  async #run(job: BaseJob, signal: AbortSignal): Promise<void> {
-    signal.throwIfAborted();
-    const child = fork(PROGRAM, [JSON.stringify(job)], {
-      execArgv: [],
-      env: { ...process.env, NODE_OPTIONS: '' },
-      stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
-    });
-    let failure: BaseFailure | undefined;
-    this.#reportedAtMs = performance.now();
-    let tasks: readonly TaskStatus[] = [];
-    using _ = listTasks(() =>
-      tasks.map(task => ({ ...task, step: `${task.step} for the history`, background: true })),
-    );
-    child.on('message', (message: BaseMessage) => {
-      if ('tasks' in message) tasks = message.tasks;
-      else failure = message;
-      // The timer that sends these keeps running while a disk hangs.
-      const isStalled = tasks.length > 0 && tasks.every(({ stalled }) => stalled);
-      if (!isStalled) this.#reportedAtMs = performance.now();
-    });
-    signal.addEventListener('abort', () => child.kill('SIGKILL'));
-    const [exitCode, exitSignal] = await once(child, 'close');
-    if (failure !== undefined) throw new SyncerError(failure.code, failure.message);
-    if (exitCode !== 0)
-      throw new Error(
-        `the process that makes bases ended with ${exitSignal ?? `code ${exitCode}`}`,
-      );
+  async #run(job: HistoryJob, signal: AbortSignal): Promise<void> {
+    const onProgress = (): void => {
+      this.#reportedAtMs = performance.now();
+    };
+    onProgress();
+    await runInChild(job, signal, onProgress);
     this.#options.logger.info({ dir: job.dir }, 'added a base to the history');
   }
 

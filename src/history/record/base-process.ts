@@ -1,4 +1,4 @@
-// Child process of base-maker.ts. Its argument is a BaseJob, and it sends BaseMessages.
+// Child process of base-jobs.ts. Its argument is a BaseJob, and it sends BaseMessages.
 
 import { rename } from 'node:fs/promises';
 import { constants, setPriority } from 'node:os';
@@ -15,11 +15,17 @@ import { inheritBase } from '../restore/inherited-base.ts';
 import { restore } from '../restore/restore.ts';
 import { storeBaseCrc } from '../store/base-crc.ts';
 import { type Base, listTimelines, pathOf, type TimelineFolder } from '../store/layout.ts';
-import type { BaseJob, BaseMessage } from './base-maker.ts';
+import type { BaseJob, BaseMessage, HistoryJob, ResultOf } from './base-jobs.ts';
 
 const REPORT_MS = 1_000;
 
-async function makeBase(job: BaseJob): Promise<void> {
+async function runJob(job: BaseJob): Promise<ResultOf<BaseJob>> {
+  if (!('out' in job)) return await makeBase(job);
+  const { runArchiveJob } = await import('../archive/ship/archive-jobs.ts');
+  return await runArchiveJob(job);
+}
+
+async function makeBase(job: HistoryJob): Promise<Base> {
   const { root, dir } = job;
   using workspace = await Workspace.create({ parent: pathOf.work(root), historyRoot: root });
   const out = join(workspace.dir, 'base.db');
@@ -27,9 +33,10 @@ async function makeBase(job: BaseJob): Promise<void> {
   await storeBaseCrc(dir, out);
   await rename(out, pathOf.base(dir, base));
   await syncDirectory(dir);
+  return base;
 }
 
-async function writeBase(job: BaseJob, out: string, workspace: Workspace): Promise<Base> {
+async function writeBase(job: HistoryJob, out: string, workspace: Workspace): Promise<Base> {
   const { root, dir, timeMs } = job;
   const folders = await listTimelines(root);
   const folder = required(
@@ -51,7 +58,7 @@ async function writeBase(job: BaseJob, out: string, workspace: Workspace): Promi
 
 /** Verifies a snapshot, and copies it with a checksum, which one from the leader lacks. */
 async function importSnapshot(
-  job: Extract<BaseJob, { kind: 'import' }>,
+  job: Extract<HistoryJob, { kind: 'import' }>,
   { segments }: TimelineFolder,
   out: string,
   workspace: Workspace,
@@ -78,8 +85,8 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGUSR2']) process.on(signal, () => 
 process.on('disconnect', () => process.exit(1));
 setInterval(() => process.send?.({ tasks: runningTasks() } satisfies BaseMessage), REPORT_MS);
 try {
-  await makeBase(JSON.parse(process.argv[2] ?? ''));
-  process.exit(0);
+  const result = await runJob(JSON.parse(process.argv[2] ?? ''));
+  process.send?.({ result } satisfies BaseMessage, () => process.exit(0));
 } catch (error) {
   const { code, message } = toSyncerError(error);
   process.send?.({ code, message } satisfies BaseMessage, () => process.exit(1));

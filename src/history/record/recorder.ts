@@ -84,6 +84,7 @@ export class HistoryRecorder {
   #lacksRoom = false;
   /** Why a part was given up early, and until when it would have been kept. */
   #shortened = { text: '', untilMs: 0 };
+  #keptAfterMs = (): number => Number.POSITIVE_INFINITY;
 
   constructor(options: RecorderOptions) {
     this.#options = options;
@@ -151,6 +152,21 @@ export class HistoryRecorder {
   /** Makes a pending snapshot the next base, because replaying the entries before it gave a wrong result. */
   async addBase(log: RecordedLog['log'], index: number): Promise<void> {
     await this.#taps.find(({ source }) => source.log === log)?.addReceived(index);
+  }
+
+  /** Resolves once the history has a new snapshot of the primary. Failed downloads are retried. */
+  downloadBase(signal: AbortSignal): Promise<void> {
+    return this.#bases.download(signal);
+  }
+
+  /** Keeps the parts that end after this time from expiring. The size limit and a full disk still apply. */
+  keepAfter(timeMs: () => number): void {
+    this.#keptAfterMs = timeMs;
+  }
+
+  /** Returns the latest time that a member's clock shows; undefined if none responds. */
+  sourceTimeMs(): Promise<number | undefined> {
+    return this.#options.sourceTimeMs();
   }
 
   /** Call this before the new source's log begins, so that its timeline continues the old one's. */
@@ -278,7 +294,7 @@ export class HistoryRecorder {
       snapshotBytes: this.#tap ? await folderBytes(this.#tap.source.snapshots.dir) : 0,
       lacksRoom: this.#lacksRoom,
       nowMs: Date.now(),
-      cutoffMs: expiry.cutoffMs(retentionMs),
+      cutoffMs: Math.min(expiry.cutoffMs(retentionMs), this.#keptAfterMs()),
     };
   }
 

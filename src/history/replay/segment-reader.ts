@@ -119,7 +119,7 @@ async function isUnfinished(file: FileHandle, offset: number): Promise<boolean> 
 }
 
 /** Holds entries back until they are committed, because a new leader may still replace them. */
-class CommittedRuns {
+export class CommittedRuns {
   readonly #runs: EntryRun[] = [];
   #taken: number;
 

@@ -184,6 +184,30 @@ export async function readLastMark(path: string): Promise<TimeMark> {
   return { index: 0, timeMs: Math.floor(mtimeMs), isLate: true };
 }
 
+/**
+ * Reads up to `count` marks of a file that may be growing. `offset` is where to continue: at the last
+ * valid mark, which may yet be replaced. A mark that follows an invalid one counts as late.
+ */
+export async function readMarksFrom(
+  path: string,
+  start: number,
+  count: number,
+): Promise<{ marks: TimeMark[]; offset: number; isEnd: boolean }> {
+  await using file = await open(path, 'r');
+  const buffer = Buffer.allocUnsafe(count * MARK_BYTES);
+  const bytes = buffer.subarray(0, (await file.read(buffer, 0, buffer.length, start)).bytesRead);
+  const marks: TimeMark[] = [];
+  let last = 0;
+  for (let at = 0; at < bytes.length; at += MARK_BYTES) {
+    if (!isValid(bytes, at)) continue;
+    const mark = decodeMark(bytes, at);
+    marks.push(at > 0 && !isValid(bytes, at - MARK_BYTES) ? { ...mark, isLate: true } : mark);
+    last = at;
+  }
+  const isEnd = bytes.length < buffer.length;
+  return { marks, offset: start + (isEnd ? last : bytes.length - MARK_BYTES), isEnd };
+}
+
 /** Replaces the marks after `timeMs` with late ones at that time. No writer may have the file open. */
 export async function lowerMarks(path: string, timeMs: number): Promise<void> {
   if ((await readLastMark(path)).timeMs <= timeMs) return;

@@ -381,6 +381,21 @@ export class DataDir {
     return join(this.root.path, 'timelines');
   }
 
+  /** The bases on their way to the archive. Like the archive's other files, it outlives a direction. */
+  get archiveSpool(): string {
+    return join(this.root.path, 'archive-spool');
+  }
+
+  /** The operator's permission for the archive to follow a restored or replaced primary. */
+  get archiveConsent(): string {
+    return join(this.root.path, 'archive-consent');
+  }
+
+  /** A recent slice that was stored in the archive. */
+  get archivedSlice(): string {
+    return join(this.root.path, 'archived-slice.json');
+  }
+
   /** The log through which a watch feeds the history (src/watch/record). */
   get watchRecord(): string {
     return join(this.root.path, WATCH_RECORD);
