@@ -113,6 +113,9 @@ const STORED_OPTIONS = 'last-run.yaml';
 const RUNNING_TIME = 'running-time.json';
 /** Also at the top, because it records whichever cluster is the primary. */
 const WATCH_RECORD = 'watch-record';
+/** Also at the top, because a resync of an archive alone empties the directory. */
+const ARCHIVE_ONLY = 'archive-only';
+const RESYNC_REQUEST = 'resync-request';
 const OLD_SOURCE_FOLDER = /^old-source(-direction-\d+)?$/;
 const DIRECTION_FOLDER = /^direction-(\d+)$/;
 
