@@ -226,6 +226,16 @@ export class DataDir {
     return new AtomicFile(join(this.root.path, STORED_OPTIONS), TEXT_FORMAT);
   }
 
+  /** Present once a service with an archive and no standby has used the directory. */
+  get archiveOnly(): AtomicFile<string> {
+    return new AtomicFile(join(this.root.path, ARCHIVE_ONLY), LINE_FORMAT);
+  }
+
+  /** The reason for a `resync` that such a service has yet to carry out. */
+  get resyncRequest(): AtomicFile<string> {
+    return new AtomicFile(join(this.root.path, RESYNC_REQUEST), LINE_FORMAT);
+  }
+
   /** The room that is kept for ending a rehearsal. */
   get ballast(): Ballast {
     return new Ballast(this.root.path);
@@ -328,6 +338,8 @@ export class DataDir {
       MIRROR_DIRECTION,
       MIRROR_FAILBACK,
       BALLAST_FILE,
+      ARCHIVE_ONLY,
+      RESYNC_REQUEST,
       WATCH_RECORD,
     ];
     const isState = (name: string): boolean =>
