@@ -1,19 +1,25 @@
 import * as z from 'zod';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
+import { FROM_KEY } from '../base/model/ranges.ts';
+import { orAborted } from '../base/util/or-aborted.ts';
 import { startInBackground, untilAborted } from '../base/util/pause.ts';
 import { required } from '../base/util/required.ts';
 import { NATURAL } from '../base/util/stored-json.ts';
 import type { RunContext } from '../config/context.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
-import { validateRecipients } from '../history/archive/format/keys.ts';
+import { readHeader } from '../etcd/client/header.ts';
+import { fingerprintOf, validateRecipients } from '../history/archive/format/keys.ts';
 import type { ActiveRole } from '../history/archive/ship/options.ts';
-import { Shipper } from '../history/archive/ship/shipper.ts';
+import { type Replayed, Shipper } from '../history/archive/ship/shipper.ts';
 import type { ArchiveProblem, ArchiveStatus } from '../history/archive/status.ts';
 import { openStore } from '../history/archive/stores/open-store.ts';
 import type { Store } from '../history/archive/stores/store.ts';
+import { untilKeyConfirmed } from '../history/archive/upkeep/key-use.ts';
 import { runInChild } from '../history/record/base-jobs.ts';
 import { evidenceFile } from '../storage/data-dir/evidence-file.ts';
 import { consentIn } from './consent.ts';
+import { type Comparison, compareWithPrimary } from './proof/compare.ts';
+import { Prover } from './proof/prover.ts';
 
 const STORED_SLICE = z.object({ url: z.string(), number: NATURAL });
 
@@ -30,6 +36,8 @@ export class Archiver {
   readonly #role: () => ArchiveRole;
   readonly #url: string;
   #shipper: Shipper | undefined;
+  #prover: Prover | undefined;
+  #key: ArchiveStatus['key'];
   /** Why nothing could be started. */
   #problem: ArchiveProblem | undefined;
 
@@ -38,18 +46,20 @@ export class Archiver {
     this.#context = context;
     this.#role = role;
     this.#url = required(context.config.archive, '--archive');
+    this.#key = context.config.archiveRecipient.length === 0 ? 'none' : 'not-confirmed';
     context.history?.keepAfter(() => this.#shipper?.shippedUpToMs ?? Number.NEGATIVE_INFINITY);
   }
 
   get status(): ArchiveStatus {
-    const { archiveRetention, archiveInterval, archiveRecipient } = this.#context.config;
+    const { archiveRetention, archiveInterval } = this.#context.config;
     const problem = this.#problem;
     return {
       url: this.#url,
       ...(this.#shipper?.status ?? { state: problem ? 'blocked' : 'opening', problem }),
       retention_seconds: archiveRetention,
       interval_seconds: archiveInterval,
-      key: archiveRecipient.length === 0 ? 'none' : 'not-confirmed',
+      proof_problem: this.#role().kind === 'active' ? this.#prover?.problem : undefined,
+      key: this.#key,
     };
   }
 
@@ -71,7 +81,41 @@ export class Archiver {
     using store = await openStore({ url: this.#url, endpoint: archiveEndpoint });
     this.#shipper = this.#createShipper(store);
     await using _shipping = this.#shipper.start();
-    await untilAborted(signal);
+    this.#prover = this.#createProver(store, this.#shipper);
+    // The shutdown does not wait for these, since a folder on a dead mount ignores the signal.
+    const upkeep = Promise.all([this.#prover.run(signal), this.#awaitKey(store, signal)]);
+    await Promise.race([upkeep, untilAborted(signal)]);
+  }
+
+  async #awaitKey(store: Store, signal: AbortSignal): Promise<void> {
+    const { config, logger } = this.#context;
+    const keys = config.archiveRecipient.map(fingerprintOf);
+    if (keys.length > 0 && (await untilKeyConfirmed(store, keys, logger, signal)))
+      this.#key = 'confirmed';
+  }
+
+  #createProver(store: Store, shipper: Shipper): Prover {
+    const { config, expiry, logger, errors } = this.#context;
+    return new Prover({
+      store,
+      shipper,
+      compare: (replayed, signal) => this.#compare(replayed, signal),
+      expiry: required(expiry, "the service's running time"),
+      retentionMs: config.archiveRetention * 1_000,
+      intervalMs: config.archiveInterval * 1_000,
+      logger,
+      errors,
+    });
+  }
+
+  async #compare({ path, header }: Replayed, signal: AbortSignal): Promise<Comparison> {
+    const role = this.#role();
+    if (role.kind === 'passive') throw new Error('this instance has become passive');
+    using client = await role.connect();
+    const { clusterId } = await orAborted(readHeader(client, FROM_KEY), signal);
+    if (clusterId !== header.cluster) throw new Error('another cluster has become the primary');
+    const { logger } = this.#context;
+    return await compareWithPrimary({ file: path, source: header.source, client, logger, signal });
   }
 
   #createShipper(store: Store): Shipper {

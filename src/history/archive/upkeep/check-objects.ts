@@ -4,12 +4,12 @@ import { SyncerError } from '../../../base/errors/errors.ts';
 import { startTask } from '../../../base/tasks.ts';
 import { required } from '../../../base/util/required.ts';
 import type { Catalog } from '../catalog.ts';
-import { damagedObject } from '../format/errors.ts';
+import { damagedObject, orDamage } from '../format/errors.ts';
 import type { Damage, SliceHeader } from '../format/header.ts';
 import { type ArchivedBase, baseName, sliceName } from '../format/names.ts';
 import { listBases, listSlices, readHeader, readSlice } from '../objects.ts';
 import type { Store } from '../stores/store.ts';
-import { firstNeededBy, hasDamagedSlice, intactBases, provenBase, withDamage } from './damage.ts';
+import { hasDamagedSlice, intactBases, provenBase, withDamage } from './damage.ts';
 
 const READS_IN_FLIGHT = 4;
 const MAX_FAULTS = 20;
@@ -35,8 +35,7 @@ export interface CheckedObjects extends Readonly<ObjectCounts> {
 
 /** Returns the slice from which on the service's proofs may not have read the objects. */
 export function firstUnproven(catalog: Catalog): number {
-  const base = provenBase(catalog);
-  return base === undefined ? 1 : firstNeededBy(base);
+  return provenBase(catalog)?.firstSlice ?? 1;
 }
 
 /**
@@ -217,11 +216,4 @@ class ObjectCheck {
     if (this.#faults.length < MAX_FAULTS)
       this.#faults.push({ object: String(details.object), reason: message });
   }
-}
-
-function orDamage<T>(reading: Promise<T>): Promise<T | SyncerError> {
-  return reading.catch((error: unknown) => {
-    if (error instanceof SyncerError && error.code === 'ARCHIVE_DAMAGED') return error;
-    throw error;
-  });
 }

@@ -1,5 +1,5 @@
 import { type Catalog, intactBasesOf } from '../catalog.ts';
-import type { Damage } from '../format/header.ts';
+import type { Damage, SliceHeader } from '../format/header.ts';
 import type { ArchivedBase } from '../format/names.ts';
 
 /* Maintains the headers' list of damage, and answers what it leaves intact. Pure. */
@@ -47,7 +47,16 @@ export function provenBase(catalog: Catalog): ArchivedBase | undefined {
   return intactBases(catalog).findLast(({ timeMs }) => timeMs <= provenMs);
 }
 
-/** A base needs its announcer, and the slices with its later entries. */
-export function firstNeededBy({ announcer, firstSlice }: ArchivedBase): number {
-  return Math.min(announcer, firstSlice);
+/** True if a proof has passed in the newest timeline, whose first header repeats the previous one's. */
+export function isHeadProven({ ends }: Catalog): boolean {
+  const provenMs = ends.at(-1)?.proven_ms;
+  return provenMs !== undefined && provenMs !== ends.at(-2)?.proven_ms;
+}
+
+/** A proof that finds a difference cannot tell since when. Returns the slices that may have it. */
+export function unprovenSpan(catalog: Catalog, head: SliceHeader): Damage {
+  const base = provenBase(catalog);
+  return isHeadProven(catalog) && base?.timeline === head.timeline && base.announcer < head.number
+    ? { first: base.announcer + 1, last: head.number, intact_ms: base.timeMs }
+    : { first: head.began, last: head.number, intact_ms: 0 };
 }

@@ -1,9 +1,15 @@
+import { errorText } from '../../../base/errors/errors.ts';
+import type { Logger } from '../../../base/logger.ts';
+import { backoffMs } from '../../../base/util/backoff.ts';
+import { pause } from '../../../base/util/pause.ts';
 import type { Identity } from '../format/keys.ts';
 import { keyName } from '../format/names.ts';
 import type { Store } from '../stores/store.ts';
 
 /* The service cannot decrypt, so only a command can show that a private key still exists. */
 
+/** An operator is most likely to try the key soon after the set-up. */
+const LOOKUPS = { firstMs: 15_000, maxMs: 30 * 60_000 };
 const NOTE = Buffer.from('A check or a restore has decrypted this archive with this key.\n');
 
 /**
@@ -29,5 +35,24 @@ export async function isKeyConfirmed(
   const names = fingerprints.map(keyName);
   for await (const { name } of store.list(keyName(''), signal))
     if (names.includes(name)) return true;
+  return false;
+}
+
+/** Looks more and more rarely. Resolves with true once a key is confirmed, and with false at the abort. */
+export async function untilKeyConfirmed(
+  store: Store,
+  fingerprints: readonly string[],
+  logger: Logger,
+  signal: AbortSignal,
+): Promise<boolean> {
+  for (let lookups = 0; !signal.aborted; lookups += 1) {
+    try {
+      await pause(backoffMs(lookups, LOOKUPS), signal);
+      if (await isKeyConfirmed(store, fingerprints, signal)) return true;
+    } catch (error) {
+      const reason = errorText(error);
+      logger.debug({ reason }, "could not read whether the archive's key has been used");
+    }
+  }
   return false;
 }

@@ -1,8 +1,8 @@
 import type { Catalog } from '../catalog.ts';
 import { baseName } from '../format/names.ts';
 import { listBases, listSlices } from '../objects.ts';
-import type { Store } from '../stores/store.ts';
-import { firstNeededBy, intactBases } from './damage.ts';
+import type { Store, StoredObject } from '../stores/store.ts';
+import { intactBases } from './damage.ts';
 
 /*
  * Retention first records in a header which slice is the oldest, so that nothing claims or reads what is
@@ -16,6 +16,11 @@ export interface Cutoffs {
   readonly ownMs: number;
   /** By the store's clock, for the time at which it was stored. */
   readonly storeMs: number;
+}
+
+export interface Boundary extends Pick<Cutoffs, 'storeMs'> {
+  /** The first slice to keep. */
+  readonly oldest: number;
 }
 
 /**
@@ -35,34 +40,37 @@ export async function findOldestNeeded(
   const listed = await listBases(store, signal);
   const old = listed.filter(({ storedMs, isDeleted }) => storedMs < storeMs && !isDeleted);
   const names = new Set(old.map(({ name }) => name));
-  const base = expired.findLast(each => names.has(baseName(each)));
-  return base && firstNeededBy(base);
+  return expired.findLast(base => names.has(baseName(base)))?.firstSlice;
 }
 
-/** Stops at the first refusal, so a store that allows no deletes is asked only once. */
+/**
+ * Stops at the first refusal, so a store that allows no deletes is asked only once. It also stops at an
+ * object that has not expired by the store's clock, because `oldest` may come from a forged header.
+ */
 export async function deleteBefore(
   store: Store,
-  oldest: number,
+  { oldest, storeMs }: Boundary,
   signal: AbortSignal,
 ): Promise<{ readonly deleted: number; readonly isRefused: boolean }> {
   let deleted = 0;
-  for await (const name of namesBefore(store, oldest, signal)) {
+  for await (const { name, storedMs, isDeleted } of objectsBefore(store, oldest, signal)) {
+    // A versioned bucket goes on listing it, until its lifecycle rule removes the version.
+    if (isDeleted) continue;
+    if (storedMs >= storeMs) break;
     if ((await store.delete(name, signal)) === 'refused') return { deleted, isRefused: true };
     deleted += 1;
   }
   return { deleted, isRefused: false };
 }
 
-/** A versioned bucket goes on listing what was deleted, until its lifecycle rule removes that. */
-async function* namesBefore(
+async function* objectsBefore(
   store: Store,
   oldest: number,
   signal: AbortSignal,
-): AsyncGenerator<string> {
-  for (const base of await listBases(store, signal))
-    if (firstNeededBy(base) < oldest && !base.isDeleted) yield base.name;
-  for await (const { number, name, isDeleted } of listSlices(store, 0, signal)) {
-    if (number >= oldest) return;
-    if (!isDeleted) yield name;
+): AsyncGenerator<StoredObject> {
+  yield* (await listBases(store, signal)).filter(({ firstSlice }) => firstSlice < oldest);
+  for await (const slice of listSlices(store, 0, signal)) {
+    if (slice.number >= oldest) return;
+    yield slice;
   }
 }

@@ -1,0 +1,232 @@
+import { stat } from 'node:fs/promises';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { ErrorLog } from '../../base/errors/error-log.ts';
+import type { Logger } from '../../base/logger.ts';
+import { backoffMs } from '../../base/util/backoff.ts';
+import { repeat } from '../../base/util/pause.ts';
+import { basesOf, type Catalog } from '../../history/archive/catalog.ts';
+import type { Damage, SliceHeader } from '../../history/archive/format/header.ts';
+import type { ArchivedBase } from '../../history/archive/format/names.ts';
+import type { Replayed, Shipper } from '../../history/archive/ship/shipper.ts';
+import type { ArchiveProblem } from '../../history/archive/status.ts';
+import type { Store } from '../../history/archive/stores/store.ts';
+import { checkObjects, firstUnproven } from '../../history/archive/upkeep/check-objects.ts';
+import { currentBase, unprovenSpan, withDamage } from '../../history/archive/upkeep/damage.ts';
+import {
+  type Boundary,
+  deleteBefore,
+  findOldestNeeded,
+} from '../../history/archive/upkeep/retention.ts';
+import type { Expiry } from '../../storage/data-dir/running-time.ts';
+import type { Comparison } from './compare.ts';
+import {
+  type Backlog,
+  isBaseWanted,
+  isProofDue,
+  proofPeriodMs,
+  recordedAgeMs,
+} from './schedule.ts';
+
+const POLL_MS = 1_000;
+const RETRIES = { firstMs: 10_000, maxMs: 3_600_000 };
+/** A fault stays in the status this long, so that an alert shows it although it is repaired at once. */
+const FAULT_SHOWN_MS = 3_600_000;
+/** An archive that lacks more than this beyond its interval is not following the primary. */
+const MAX_DELAY_MS = 10_000;
+
+export interface ProverOptions {
+  readonly store: Store;
+  readonly shipper: Pick<
+    Shipper,
+    'catalog' | 'status' | 'bytesSinceBase' | 'replayShipped' | 'publish' | 'record' | 'beginAgain'
+  >;
+  readonly compare: (
+    replayed: Replayed,
+    signal: AbortSignal,
+  ) => Promise<Pick<Comparison, 'result' | 'reason'>>;
+  readonly expiry: Expiry;
+  /** 0 deletes nothing. */
+  readonly retentionMs: number;
+  readonly intervalMs: number;
+  readonly logger: Logger;
+  readonly errors: Pick<ErrorLog, 'report'>;
+}
+
+/** The archive at one moment. */
+interface View {
+  readonly catalog: Catalog;
+  readonly head: SliceHeader;
+}
+
+/** Proves the archive when that is due, and then applies the retention. Repairs what a proof has found. */
+export class Prover {
+  readonly #options: ProverOptions;
+  readonly #periodMs: number;
+  #problem: ArchiveProblem | undefined;
+  #databaseBytes = 0;
+  /** The timeline that the shipper has been told to end. */
+  #abandoned = 0;
+  #failures = 0;
+  // These times are on the monotonic clock.
+  #passed: { readonly timeline: number; readonly atMs: number } | undefined;
+  #retryAtMs = 0;
+  #faultShownUntilMs = 0;
+
+  constructor(options: ProverOptions) {
+    this.#options = options;
+    this.#periodMs = proofPeriodMs(options.retentionMs);
+  }
+
+  /** Why the latest proof has not passed. */
+  get problem(): ArchiveProblem | undefined {
+    return this.#problem;
+  }
+
+  /** Resolves at the abort, and never rejects. */
+  run(signal: AbortSignal): Promise<void> {
+    const attempt = (): Promise<void> =>
+      this.#doDueWork(signal).catch((cause: unknown) => {
+        this.#failures += 1;
+        this.#retryAtMs = performance.now() + backoffMs(this.#failures, RETRIES);
+        // The shipper reports why it has stopped.
+        if (!signal.aborted && this.#view !== undefined) this.#report(toProofError(cause));
+      });
+    return repeat(attempt, POLL_MS, signal);
+  }
+
+  /** undefined unless this process is shipping a timeline that has a base. */
+  get #view(): View | undefined {
+    const { catalog } = this.#options.shipper;
+    const head = catalog?.ends.at(-1);
+    return catalog && head && basesOf(catalog, head).length > 0 ? { catalog, head } : undefined;
+  }
+
+  /** A primary that the archive has lost may have been restored, and is no measure of it. */
+  get #isFollowing(): boolean {
+    const { shipper, intervalMs } = this.#options;
+    const { loss_seconds = Number.POSITIVE_INFINITY } = shipper.status;
+    return loss_seconds * 1_000 <= intervalMs + MAX_DELAY_MS;
+  }
+
+  async #doDueWork(signal: AbortSignal): Promise<void> {
+    const [view, nowMs] = [this.#view, performance.now()];
+    if (view === undefined || view.head.timeline === this.#abandoned || nowMs < this.#retryAtMs)
+      return;
+    const base = currentBase(view.catalog);
+    if (base === undefined) {
+      await this.#options.shipper.beginAgain(signal);
+      this.#abandoned = view.head.timeline;
+      return;
+    }
+    const isDue = isProofDue(this.#proofAgeMs(view), this.#backlog(view, base), this.#periodMs);
+    if (!isDue || nowMs < this.#faultShownUntilMs || !this.#isFollowing) return;
+    const boundary = await this.#prove(base, signal);
+    this.#failures = 0;
+    if (boundary !== undefined) await this.#deleteBefore(boundary, signal);
+  }
+
+  #proofAgeMs({ catalog, head }: View): number {
+    if (this.#problem !== undefined) return Number.POSITIVE_INFINITY;
+    return this.#passed?.timeline === head.timeline
+      ? performance.now() - this.#passed.atMs
+      : recordedAgeMs(catalog, Date.now());
+  }
+
+  #backlog({ head }: View, base: ArchivedBase): Backlog {
+    return {
+      entries: head.last - base.index,
+      bytes: this.#options.shipper.bytesSinceBase,
+      spanMs: head.time_ms - base.timeMs,
+      databaseBytes: this.#databaseBytes,
+    };
+  }
+
+  /** Returns what retention must keep, if the proof has passed. Throws if it has no result. */
+  async #prove(base: ArchivedBase, signal: AbortSignal): Promise<Boundary | undefined> {
+    const { store, shipper, compare, logger } = this.#options;
+    await using replayed = await shipper.replayShipped(signal);
+    this.#databaseBytes = (await stat(replayed.path)).size;
+    const { result, reason = '' } = await compare(replayed, signal);
+    if (result === 'not-confirmed') throw new SyncerError('ARCHIVE_PROOF', reason);
+    const view = this.#view;
+    if (view?.head.timeline !== replayed.header.timeline) return undefined;
+    const { catalog, head } = view;
+    if (result === 'differs') {
+      if (!this.#isFollowing) throw new Error('the connection to the primary was lost');
+      const damaged = withDamage(head.damaged ?? [], unprovenSpan(catalog, head));
+      return await this.#recordFault(new SyncerError('ARCHIVE_PROOF', reason), damaged, signal);
+    }
+
+    const checked = await checkObjects(
+      store,
+      catalog,
+      { readFrom: firstUnproven(catalog) },
+      signal,
+    );
+    const [fault] = checked.faults;
+    if (fault !== undefined) {
+      const error = new SyncerError('ARCHIVE_DAMAGED', fault.reason, { faults: checked.faults });
+      return await this.#recordFault(error, checked.damaged, signal);
+    }
+    if (isBaseWanted(this.#backlog(view, base), this.#periodMs))
+      await shipper.publish(replayed, signal);
+    const boundary = await this.#findBoundary(view, checked.newestStoredMs, signal);
+    const { oldest } = boundary;
+    if (this.#view?.head.timeline !== head.timeline) return undefined;
+    const damaged = head.damaged?.filter(({ last }) => last >= oldest);
+    await shipper.record({ proven_ms: Date.now(), oldest, damaged }, signal);
+    this.#passed = { timeline: head.timeline, atMs: performance.now() };
+    this.#problem = undefined;
+    logger.info({ revision: replayed.revision }, 'the archive has passed its proof');
+    return boundary;
+  }
+
+  /** If the newest moment is affected, the next round begins a new timeline. */
+  async #recordFault(
+    error: SyncerError,
+    damaged: readonly Damage[],
+    signal: AbortSignal,
+  ): Promise<undefined> {
+    await this.#options.shipper.record({ damaged }, signal);
+    this.#report(error);
+    this.#faultShownUntilMs = performance.now() + Math.min(FAULT_SHOWN_MS, this.#periodMs);
+  }
+
+  async #findBoundary(
+    { catalog, head }: View,
+    storeNowMs: number,
+    signal: AbortSignal,
+  ): Promise<Boundary> {
+    const { store, expiry, retentionMs } = this.#options;
+    const storeMs = storeNowMs - retentionMs;
+    const ownMs = retentionMs === 0 ? Number.NEGATIVE_INFINITY : expiry.cutoffMs(retentionMs);
+    const oldest = await findOldestNeeded(store, catalog, { ownMs, storeMs }, signal);
+    return { oldest: oldest ?? head.oldest, storeMs };
+  }
+
+  /** What is left is deleted after the next proof. */
+  async #deleteBefore(boundary: Boundary, signal: AbortSignal): Promise<void> {
+    const { store, retentionMs, logger } = this.#options;
+    if (retentionMs === 0 || boundary.oldest === 1) return;
+    try {
+      const { deleted, isRefused } = await deleteBefore(store, boundary, signal);
+      if (deleted > 0) logger.info({ objects: deleted }, "deleted the archive's expired objects");
+      if (isRefused) logger.info("the store refuses to delete the archive's expired objects");
+    } catch (error) {
+      signal.throwIfAborted();
+      logger.warn({ reason: errorText(error) }, "could not delete the archive's expired objects");
+    }
+  }
+
+  #report(error: SyncerError): void {
+    this.#problem = { code: error.code, text: error.message };
+    this.#options.errors.report(error);
+  }
+}
+
+/** A code of the primary's or the history's would be taken for a failure of replication. */
+function toProofError(cause: unknown): SyncerError {
+  if (cause instanceof SyncerError && cause.code.startsWith('ARCHIVE_')) return cause;
+  const text = `could not complete the archive's proof: ${errorText(cause)}`;
+  return new SyncerError('ARCHIVE_PROOF', text, {}, { cause });
+}
