@@ -1,10 +1,12 @@
 import type { Command } from 'commander';
 import { formatEntries } from '../../base/util/units.ts';
 import { type ListItem, listHistory } from '../../history/list.ts';
+import type { Timeline } from '../../history/replay/timeline.ts';
 import { ALWAYS } from '../../history/selection.ts';
 import { namesCluster } from '../pair/live-cluster.ts';
-import { printLines } from '../terminal/command-io.ts';
+import { printLines, printNote } from '../terminal/command-io.ts';
 import { print } from '../terminal/print.ts';
+import { adviseArchive } from './archive-input.ts';
 import { CommandLine } from './command-line.ts';
 import { addConnectionOptions } from './connection.ts';
 import { addInputFlags, type InputFlags } from './flags.ts';
@@ -23,6 +25,8 @@ import {
 interface HistoryFlags extends InputFlags, SelectionFlags, ListStyle {
   readonly raw?: RawChoice;
 }
+
+const RECENT_MS = 3_600_000;
 
 const EXAMPLES = `
 Examples:
@@ -47,13 +51,22 @@ export function historyCommand(parent: Command): void {
     });
 }
 
+/** Without a selection, all of an archive would be downloaded. */
+function withRecentStart(flags: HistoryFlags, timelines: readonly Timeline[]): HistoryFlags {
+  const { isArchived, endMs = 0 } = timelines.at(-1) ?? {};
+  const [since, startMs] = [endMs - RECENT_MS, timelines[0]?.start.timeMs ?? 0];
+  if (!isArchived || hasSelection(flags) || since <= startMs) return flags;
+  printNote(`listing the archive's last hour. For earlier writes, add --since or --revisions`);
+  return { ...flags, since };
+}
+
 async function printHistory(
   flags: HistoryFlags,
   line: CommandLine,
   input: HistoryInput,
 ): Promise<void> {
   const { timelines, workspace } = input;
-  const selection = selectionOf(await withRoot(flags, input));
+  const selection = selectionOf(await withRoot(withRecentStart(flags, timelines), input));
   const items = listHistory(timelines, selection, workspace);
   if (flags.raw) return await printRawValue(items, flags.raw);
   const linesOf = flags.json ? jsonLines : textLines;
@@ -66,8 +79,10 @@ async function printHistory(
     if (item.kind === 'end') end = item;
     await printLines(linesOf(item, flags));
   }
-  for (const warning of describeUnsearched(timelines, selection))
-    print(process.stderr, `warning: ${warning}\n`);
+  const unsearched = describeUnsearched(timelines, selection);
+  for (const warning of unsearched) print(process.stderr, `warning: ${warning}\n`);
+  const advice = input.origin.kind === 'history' && adviseArchive(input.context.config);
+  if (advice && unsearched.length > 0) printNote(advice);
   warnOfLaterWrites(input, end, flags.until);
   await printLines([
     flags.json

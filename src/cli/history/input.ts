@@ -39,6 +39,7 @@ import {
 } from '../pair/live-cluster.ts';
 import { cleanUpSignal, commandContext, printNote } from '../terminal/command-io.ts';
 import { print } from '../terminal/print.ts';
+import { adviseArchive, asksForArchive, type OpenedArchive, openArchive } from './archive-input.ts';
 import { downloadCluster } from './download.ts';
 import { endpointsOf, type InputFlags } from './flags.ts';
 import { openMemberFiles } from './member-files.ts';
@@ -52,7 +53,7 @@ const SHORTAGES: readonly ErrorCode[] = ['HISTORY_RANGE', 'HISTORY_NO_BASE'];
 /** These flags ask for what only a log records. */
 const LOG_FLAGS = ['since', 'until', 'time', 'user', 'index', 'timeline'];
 
-interface Opened {
+interface Opened extends Partial<OpenedArchive> {
   readonly origin: Origin;
   /** Oldest first, and never empty. */
   readonly timelines: readonly Timeline[];
@@ -60,7 +61,7 @@ interface Opened {
   readonly damage?: string | undefined;
 }
 
-export interface HistoryInput extends Pick<Opened, 'origin' | 'timelines'> {
+export interface HistoryInput extends Pick<Opened, 'origin' | 'timelines' | 'confirmKey'> {
   /** In the current direction of replication. */
   readonly context: Context;
   /** The backup that --snapshot names. */
@@ -98,6 +99,8 @@ interface Needs {
 
 interface Session extends Pick<HistoryInput, 'context' | 'workspace'> {
   readonly needs: Needs;
+  /** Disposed of when the command ends. */
+  readonly resources: DisposableStack;
   /** Where the cluster's snapshots are kept. It is the same for all commands. */
   readonly copiesDir: string;
   /** The snapshots that this command has put there, by path. */
@@ -145,12 +148,15 @@ async function withInput<T>(
       // Unpacking a backup installs a handler, which has consumed any Ctrl-C up to this point.
       signal: AbortSignal.any([cleanUpSignal(), ...(backup ? [backup.interrupted] : [])]),
     });
-    const session: Session = { context, workspace, needs, copiesDir, downloads: new Map() };
+    using resources = new DisposableStack();
+    const downloads: Session['downloads'] = new Map();
+    const session: Session = { context, workspace, needs, resources, copiesDir, downloads };
     const tried: HistoryInput[] = [];
     let ownRevisions: Promise<HistoryInput> | undefined;
     const inputOf = (opened: Opened, live: LiveCluster | undefined): HistoryInput => ({
       ...session,
       ...selectTimelines(withBackupName(opened, backup), live, flags),
+      ...(opened.confirmKey && { confirmKey: opened.confirmKey }),
       givenBackup: backup,
       cluster: live,
       isPartial: false,
@@ -170,7 +176,7 @@ async function withInput<T>(
       .catch(error => runOnPart(needs.acceptsPart ? tried : [], work, error))
       .catch(async (error: unknown) => {
         if (isOutOfRange(error)) await deleteUselessDownloads(session, flags);
-        throw error;
+        throw tried[0]?.origin.kind === 'history' ? withArchiveAdvice(error, config) : error;
       });
     if (needs.isLast) await deleteDownloads(session, flags);
     return result;
@@ -178,6 +184,14 @@ async function withInput<T>(
     if (cause instanceof SyncerError || systemCode(cause) === undefined) throw cause;
     throw new SyncerError('DATA_DIR', errorText(cause), {}, { cause });
   }
+}
+
+function withArchiveAdvice(error: unknown, config: Config): unknown {
+  const { code, message, details } = toSyncerError(error);
+  const advice = adviseArchive(config);
+  const isShort = ['HISTORY_RANGE', 'HISTORY_DAMAGED'].includes(code) && !details.isAmbiguous;
+  if (advice === undefined || !isShort) return error;
+  return new SyncerError(code, `${message}\n${advice}`, details, { cause: error });
 }
 
 /** An unpacked copy is deleted when the command ends, so the output names its archive instead. */
@@ -228,6 +242,8 @@ async function runWithFallback<T>(
 ): Promise<T> {
   const { context, needs } = session;
   const { config } = context;
+  if (asksForArchive(flags))
+    return await run(await openArchive(config, session.workspace, session.resources), known);
   if (flags.fromCluster && known) return await run(await clusterTimelines(known, session), known);
   let opened: Opened | undefined;
   try {
@@ -409,9 +425,9 @@ export function warnOfLaterWrites(
   end: { readonly timeline: Timeline; readonly revision: number } | undefined,
   timeMs = performance.timeOrigin,
 ): void {
-  const { endMs = timeMs } = input.timelines.at(-1) ?? {};
+  const { endMs = timeMs, isArchived } = input.timelines.at(-1) ?? {};
   const lag = end && describeLag(input, end.timeline, end.revision);
-  const stop = `recording stopped at ${new Date(endMs).toISOString()}`;
+  const stop = `${isArchived ? 'the archive ends' : 'recording stopped'} at ${new Date(endMs).toISOString()}`;
   const reason = lag ?? (timeMs - endMs < STALE_MS ? undefined : stop);
   if (reason !== undefined)
     print(
@@ -434,7 +450,7 @@ export function describeUncertainty({ count, entries }: Uncertainty): string[] {
 
 async function openTimelines(
   flags: InputFlags,
-  { context: { config }, workspace, needs }: Session,
+  { context: { config }, workspace, needs, resources }: Session,
 ): Promise<Opened> {
   const { fromWal, snapshot, bumpRevision } = flags;
   const isRaw = fromWal !== undefined || snapshot !== undefined;
@@ -442,6 +458,8 @@ async function openTimelines(
   let damage: string | undefined;
   const stored = isRaw ? [] : await readTimelines(path, workspace, reason => (damage ??= reason));
   if (stored.length > 0) return { origin: { kind: 'history', path }, timelines: stored, damage };
+  if (!isRaw && config.archive !== undefined)
+    return await openArchive(config, workspace, resources);
   const facts = { min_lease_ttl: minLeaseTtlOf(config), eras: [], readings: [] };
   const backup = snapshot === undefined ? undefined : { path: snapshot, bump: bumpRevision };
   if (fromWal !== undefined)
@@ -480,7 +498,7 @@ function withVersion(timeline: Timeline, version: string | undefined): Timeline 
 }
 
 function selectTimelines(
-  { origin, timelines: all }: Opened,
+  { origin, timelines: all, highestRevision = 0 }: Opened,
   cluster: LiveCluster | undefined,
   { timeline: wanted, etcdVersion }: InputFlags,
 ): Pick<HistoryInput, 'origin' | 'timelines' | 'highestRevision'> {
@@ -495,6 +513,6 @@ function selectTimelines(
   return {
     origin,
     timelines: selected.map(each => withVersion(each, etcdVersion)),
-    highestRevision: Math.max(cluster?.revision ?? 0, ...ends),
+    highestRevision: Math.max(cluster?.revision ?? 0, highestRevision, ...ends),
   };
 }

@@ -2,8 +2,8 @@ import { dirname } from 'node:path';
 import type { Command } from 'commander';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { printable } from '../../base/util/printable.ts';
-import { formatBytes, formatCountOf } from '../../base/util/units.ts';
-import type { Target } from '../../history/replay/target.ts';
+import { formatBytes, formatCountOf, formatSeconds } from '../../base/util/units.ts';
+import { rangeError, type Target } from '../../history/replay/target.ts';
 import type { Timeline } from '../../history/replay/timeline.ts';
 import { ENDED_LEASE_TTL, type Restored, restore } from '../../history/restore/restore.ts';
 import { requireCreatable } from '../../storage/snapshot/new-file.ts';
@@ -38,6 +38,7 @@ interface RestoreFlags extends InputFlags, Partial<Record<Target['kind'], number
 const EXAMPLES = `
 Examples:
   etcd-syncer restore --data-dir=/var/lib/etcd-syncer --time=2026-03-01T14:05:00Z --out=restored.db
+  etcd-syncer restore --archive=s3://backups/prod --archive-identity=key.txt --time=2h --out=restored.db
   etcd-syncer restore --from-cluster --endpoints=10.0.0.1:2379 --revision=4710 --out=restored.db
   etcd-syncer restore --from-wal=/var/lib/etcd --out=restored.db
   etcd-syncer restore --from-wal=wal-copy --snapshot=backup.db --revision=4710 --out=restored.db`;
@@ -95,15 +96,16 @@ async function restoreAndPrint(
   const { out, initialCluster } = flags;
   const { timelines, highestRevision, workspace, isPartial } = input;
   const isLatest = !Number.isFinite(target.at);
-  if (isLatest && flags.timeline === undefined && !isPartial) requireOpenEnd(timelines);
+  if (isLatest && flags.timeline === undefined) requireOpenEnd(timelines, isPartial);
   const restored = await restore(timelines, {
     target: reachableTarget(target, timelines),
     out,
     workspace,
   });
+  const isArchiveEnd = isLatest && restored.timeline.isArchived;
   if (isPartial)
     print(process.stderr, `warning: the writes after revision ${restored.revision} are missing\n`);
-  else if (isLatest) warnOfLaterWrites(input, restored);
+  else if (isLatest && !isArchiveEnd) warnOfLaterWrites(input, restored);
 
   // Clients have seen later revisions. These flags skip them, and make every watcher list again.
   const bump = REVISION_MARGIN + Math.max(0, highestRevision - restored.revision);
@@ -120,6 +122,7 @@ async function restoreAndPrint(
     cluster_id: clusterIdOf(timeline),
     cluster_version: clusterVersion,
     ...timeFields(arrival),
+    as_of: isArchiveEnd ? endOf(timeline) : undefined,
     index: endedLeases === undefined ? index : undefined,
     ...figures,
     ended_leases: endedLeases,
@@ -127,15 +130,31 @@ async function restoreAndPrint(
     commands,
   };
   const used = describeMemberFiles(input.origin, timeline, report.may_be_missing);
+  if (isArchiveEnd) used.push(describeEnd(timeline));
   printResult(flags, report, () => describe(out, restored, used, commands));
+  await input.confirmKey?.(timeline);
   requireNoGap(restored, target);
 }
 
-function requireOpenEnd(timelines: readonly Timeline[]): void {
+/** What an archive has lost may be days of writes, so only --timeline settles for the state before. */
+function requireOpenEnd(timelines: readonly Timeline[], isPartial: boolean): void {
   const newest = timelines.at(-1);
-  if (!newest?.endsInGap) return;
+  if (newest?.gapError) {
+    const text = `So the latest writes cannot be restored. For the newest moment before them, ${endOf(newest)}, add --timeline=${newest.id}`;
+    throw rangeError(text, newest);
+  }
+  if (isPartial || !newest?.endsInGap) return;
   const text = `the latest writes cannot be restored, because their timeline has no base yet; \`etcd-syncer status\` shows any problem. For the last revision before that gap, add --timeline=${newest.id}`;
   throw new SyncerError('HISTORY_RANGE', text);
+}
+
+function endOf({ endMs = 0 }: Timeline): string {
+  return new Date(endMs).toISOString();
+}
+
+function describeEnd(timeline: Timeline): string {
+  const seconds = Math.max(0, Math.round((Date.now() - (timeline.endMs ?? 0)) / 1_000));
+  return `That is its state at ${endOf(timeline)} (${formatSeconds(seconds)} ago), where ${timeline.endsInGap || timeline.isContinued ? 'this timeline' : 'the archive'} ends.`;
 }
 
 function targetOf(flags: RestoreFlags): Target {

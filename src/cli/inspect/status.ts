@@ -50,6 +50,7 @@ Examples:
   etcd-syncer status --verbose
   etcd-syncer status --watch
   etcd-syncer status --config=/etc/etcd-syncer/emergency-kit/config.yaml
+  etcd-syncer status --archive=s3://backups/prod    # what it can restore; needs no service
   etcd-syncer status --watch --interval=10 >> status.log    # one line per update
   etcd-syncer status --json --http-url=https://10.1.0.4:9380 --http-server-ca-file=/etc/etcd-syncer/ca.crt`;
 
@@ -64,7 +65,9 @@ interface StatusFlags extends Flags {
 
 export function statusCommand(parent: Command): void {
   addOptions(parent.command('status'), 'status')
-    .description('show the status of a running etcd-syncer or gateway, or of an emergency kit')
+    .description(
+      'show the status of a running etcd-syncer or gateway, of an emergency kit, or of an archive',
+    )
     .option('--json', 'print the JSON response of /status')
     .option(
       '-v, --verbose',
@@ -77,6 +80,14 @@ export function statusCommand(parent: Command): void {
     .addHelpText('after', EXAMPLES)
     .action(async (options: StatusFlags) => {
       const config = configOf(options);
+      // With --data-dir or --http-url, the command line is that of a service.
+      if (config.archive && options.archive && !options.dataDir && !options.httpUrl) {
+        const { showArchive } = await import('./archive-status.ts');
+        return await showArchive(
+          { url: config.archive, endpoint: config.archiveEndpoint },
+          options,
+        );
+      }
       if (isKitFile(config.config)) return await showKit(config, options);
       using running = await findRunning(config);
       if (options.watch === true) return await watch(running, config, options);

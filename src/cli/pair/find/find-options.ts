@@ -13,7 +13,8 @@ import { type Candidate, choose, describeChoice, describeUnused } from './choose
  * With any of these, a command has its own target. It then gets no stored options, whose
  * credentials are meant for other addresses.
  */
-const TARGET_OPTION = /^(config|.*[eE]ndpoints|.*Peers|httpUrl|httpListen|snapshot|fromWal)$/;
+const TARGET_OPTION =
+  /^(config|.*[eE]ndpoints|.*Peers|httpUrl|httpListen|snapshot|fromWal|archive)$/;
 /** These name no target. They go with the default data directory and port, and no stored options. */
 const DEFAULTS_OPTION = /^(mode|source|http.*)$/;
 

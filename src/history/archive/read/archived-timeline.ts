@@ -11,29 +11,12 @@ import type { SourceFacts } from '../../store/source-facts.ts';
 import { damagedObject, orDamage } from '../format/errors.ts';
 import type { SliceHeader } from '../format/header.ts';
 import type { Identity } from '../format/keys.ts';
-import { type ArchivedBase, sliceName } from '../format/names.ts';
+import { sliceName } from '../format/names.ts';
 import { identitiesFor } from '../format/slice.ts';
 import { Chain, type OpenSlice } from './chain.ts';
-import type { Announcement, Downloads } from './downloads.ts';
+import type { AnnouncedBase, Outline } from './contents.ts';
+import type { Downloads } from './downloads.ts';
 import { SliceRun, withNearest } from './slice-run.ts';
-
-export interface AnnouncedBase extends ArchivedBase {
-  readonly announced: Announcement;
-}
-
-/** What the catalog says about a timeline, and about its neighbors. */
-export interface Outline extends Pick<Timeline, 'endsInGap' | 'gapError'> {
-  readonly end: SliceHeader;
-  /** Never empty. */
-  readonly bases: readonly AnnouncedBase[];
-  readonly endMs: number;
-  readonly isContinued: boolean;
-  /** See `timeLimitOf`. */
-  readonly limitMs: number;
-  /** The end of the previous timeline, and the start of the next. */
-  readonly previousMs: number | undefined;
-  readonly nextMs: number | undefined;
-}
 
 export interface Reading {
   readonly downloads: Downloads;

@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
-import { createWriteStream } from 'node:fs';
-import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { mkdtemp, open, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { pipeline } from 'node:stream/promises';
 import { startTask } from '../../../base/tasks.ts';
+import { writeAll } from '../../../base/util/files.ts';
+import { readAhead } from '../../../base/util/read-ahead.ts';
 import type { Workspace } from '../../replay/workspace.ts';
 import { damagedObject } from '../format/errors.ts';
 import { MAX_HEADER_BYTES, type SliceHeader } from '../format/header.ts';
@@ -12,9 +12,6 @@ import { sliceName } from '../format/names.ts';
 import { unseal } from '../format/seal.ts';
 import { MAX_SLICE_BYTES, type SealedSlice, verifySlice } from '../format/slice.ts';
 import type { Store } from '../stores/store.ts';
-
-/** Lets the disk write while the next chunks are decrypted. */
-const BUFFERED_BYTES = 4 * 1024 ** 2;
 
 export type Announcement = NonNullable<SliceHeader['base']>;
 
@@ -51,7 +48,7 @@ export class Downloads {
     const { name, database_bytes: maxBytes } = announced;
     return this.#once(name, async path => {
       await this.#workspace.requireSpace(maxBytes);
-      const sealed = verified(this.#chunks(name, announced.bytes), announced);
+      await using sealed = verified(this.#chunks(name, announced.bytes), announced);
       await writeFile(path, unseal(sealed, { name, identities, maxBytes }));
     });
   }
@@ -106,6 +103,12 @@ async function* verified(
     throw damagedObject(name, 'has been altered: its checksum does not match');
 }
 
-function writeFile(path: string, chunks: AsyncIterable<Buffer>): Promise<void> {
-  return pipeline(chunks, createWriteStream(path, { mode: 0o600, highWaterMark: BUFFERED_BYTES }));
+async function writeFile(path: string, chunks: AsyncIterable<Buffer>): Promise<void> {
+  await using file = await open(path, 'wx', 0o600);
+  let at = 0;
+  // The disk writes while the next chunks are downloaded and decrypted.
+  for await (const chunk of readAhead(chunks)) {
+    await writeAll(file, [chunk], at);
+    at += chunk.length;
+  }
 }

@@ -1,0 +1,59 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import { printable } from '../../base/util/printable.ts';
+import { formatSeconds } from '../../base/util/units.ts';
+import { periodsOf } from '../../history/archive/catalog.ts';
+import { readContents } from '../../history/archive/read/contents.ts';
+import type { Period } from '../../history/archive/status.ts';
+import { openStore, type StoreOptions } from '../../history/archive/stores/open-store.ts';
+import type { Flags } from '../options/command-options.ts';
+import { interruptSignal, printResult } from '../terminal/command-io.ts';
+
+/** What `status --archive --json` prints. Its fields mean the same as in /status. */
+interface StoredArchive {
+  readonly url: string;
+  readonly periods: readonly Period[];
+  readonly proven_at: string | undefined;
+  /** What has been noticed in names and headers. Only `check` reads the contents. */
+  readonly problems: readonly string[];
+}
+
+/** Lists what an archive can restore. It needs neither a service nor the key. */
+export async function showArchive(location: StoreOptions, flags: Flags): Promise<void> {
+  if (flags.watch || flags.gateway || flags.exitCode) {
+    const text = '--watch, --gateway and --exit-code need a running process: leave out --archive';
+    throw new SyncerError('CONFIG_INVALID', text);
+  }
+  using store = await openStore(location);
+  const signal = interruptSignal('the command was interrupted');
+  const { catalog, outlines, faults } = await readContents(store, signal);
+  const provenMs = catalog.ends.at(-1)?.proven_ms;
+  const archive: StoredArchive = {
+    url: store.url,
+    periods: periodsOf(catalog),
+    proven_at: provenMs === undefined ? undefined : new Date(provenMs).toISOString(),
+    problems: [...new Set([...faults, ...outlines.flatMap(each => each.gapError?.message ?? [])])],
+  };
+  printResult(flags, { archive }, () => describe(archive).map(printable));
+}
+
+/** Times keep their milliseconds, so that each works as a target. */
+function describe({ url, periods, proven_at, problems }: StoredArchive): string[] {
+  const rows = periods.flatMap(
+    ({ timeline, cluster_id, from_revision, from, to, continues }, i) => [
+      ...(i > 0 && !continues ? ['  (gap)'] : []),
+      `  ${from} to ${to}  timeline ${timeline}, cluster ${cluster_id}, from revision ${from_revision}`,
+    ],
+  );
+  const proof = proven_at ? `It was last proven ${ago(proven_at)}` : 'It has not been proven yet';
+  return [
+    `${url} can restore these periods:`,
+    ...rows,
+    '',
+    `Its newest moment was ${ago(periods.at(-1)?.to ?? '')}. ${proof}.`,
+    ...problems.map(problem => `Warning: ${problem}.`),
+  ];
+}
+
+function ago(time: string): string {
+  return `${formatSeconds(Math.max(0, Math.round((Date.now() - Date.parse(time)) / 1_000)))} ago`;
+}
