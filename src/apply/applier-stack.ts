@@ -109,7 +109,8 @@ function refuseWhenCapped(request: Request, semantics: Semantics): void {
   if (refused) throw new Refusal('database space exceeded');
 }
 
-function applyToBackend(
+/** Applies a request that has passed the checks of permissions and alarms. Throws Refusal. */
+export function applyToBackend(
   request: Request,
   state: StateReader,
   semantics: Semantics,

@@ -32,6 +32,15 @@ export function encodeRevisionEntry(events: Uint8Array, leases: readonly LeaseTt
   return writer.raw(events).take();
 }
 
+/** Yields the leases of an encoded revision. */
+export function* leaseTtlsOf(data: Uint8Array): Generator<LeaseTtl> {
+  const reader = new Reader(data);
+  while (!reader.done && reader.tag() === LEASE_TAG) {
+    const { id, ttl } = decodeLease(reader.nested());
+    yield [id, ttl];
+  }
+}
+
 /** Returns the IDs of the leases that the events attach keys to. */
 export function leasesIn(events: Uint8Array): ReadonlySet<bigint> {
   const leases = new Set<bigint>();

@@ -1,9 +1,9 @@
-import { Timeout, toSyncerError } from '../base/errors/errors.ts';
+import { type SyncerError, Timeout, toSyncerError } from '../base/errors/errors.ts';
 import { fromByteString } from '../base/model/bytes.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
 import { retry } from '../base/util/retry.ts';
 import { whileAdvancing } from '../base/util/while-advancing.ts';
-import type { Context, RunContext } from '../config/context.ts';
+import type { Context } from '../config/context.ts';
 import { failsWith } from '../etcd/client/grpc-errors.ts';
 import { isGrpcProxy } from '../etcd/client/grpc-proxy.ts';
 import { readHeader } from '../etcd/client/header.ts';
@@ -16,7 +16,9 @@ const MAX_DELAY_MS = 2_000;
 
 interface QueryResources extends Pick<WatchedCluster, 'client' | 'readableKey'> {
   /** A command other than `run` keeps no list of errors. */
-  readonly context: Context & Partial<Pick<RunContext, 'errors'>>;
+  readonly context: Pick<Context, 'logger'> & {
+    readonly errors?: { record(error: SyncerError): void };
+  };
 }
 
 /**

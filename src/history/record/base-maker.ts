@@ -202,7 +202,8 @@ export class BaseMaker {
     const file = await tap.source.download(pathOf.work(root), room, signal);
     // A timeline's times must not decrease, even if the clock was set back.
     const timeMs = Math.max(Date.now(), endMs);
-    if (tap.dir === dir) await this.#run({ kind: 'import', root, dir, file, timeMs }, signal);
+    if (file !== undefined && tap.dir === dir)
+      await this.#run({ kind: 'import', root, dir, file, timeMs }, signal);
   }
 
   async #run(job: HistoryJob, signal: AbortSignal): Promise<void> {

@@ -18,16 +18,24 @@ const FLUSH_MS = 100;
 const COMMIT_MS = 500;
 
 /** A log to record, and the source that fills it. */
-export interface RecordedLog extends Pick<Storage, 'log' | 'snapshots' | 'settled'> {
+export interface RecordedLog extends Pick<Storage, 'log' | 'snapshots'> {
   /** Set for a log that src/watch/record fills. */
   readonly kind?: 'watch';
+  readonly settled?: Storage['settled'];
   readonly clusterId: bigint;
   /** In seconds. */
   readonly minLeaseTtl: number;
   /** Returns the members' etcd versions; none if they are unknown. */
   readonly versions: () => Promise<readonly string[]>;
-  /** Saves a snapshot of the source in `dir`, and returns its path. */
-  readonly download: (dir: string, maxBytes: number, signal: AbortSignal) => Promise<string>;
+  /**
+   * Saves a snapshot of the source in `dir`, and returns its path. Returns undefined if the log has
+   * begun again from that snapshot instead.
+   */
+  readonly download: (
+    dir: string,
+    maxBytes: number,
+    signal: AbortSignal,
+  ) => Promise<string | undefined>;
 }
 
 interface OpenTimeline {

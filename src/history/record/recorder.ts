@@ -348,7 +348,7 @@ async function storeFacts({ dir, bases, lastIndex }: TimelineFolder, tap: LogTap
     lastIndex,
     // Entries that arrive late may be from before an upgrade.
     versions: tap.isCurrent ? await tap.source.versions() : [],
-    readings: tap.source.settled.entries.readings,
+    readings: tap.source.settled?.entries.readings ?? [],
     mistakes: [...tap.mistakes],
   };
   await file.writeIfChanged(withObservation(facts, observation));

@@ -17,6 +17,7 @@ import { readCarried, type Uncertainty } from './carried.ts';
 import { Footprint, type Interest } from './footprint.ts';
 import { changesOf, copyOf, revisionsAfter, snapshotAt } from './past-revisions.ts';
 import type { ReplayInput, Timeline } from './timeline.ts';
+import { applyWatchedEntry } from './watched-entry.ts';
 import type { Workspace } from './workspace.ts';
 
 const MAX_LISTED_UNCERTAIN = 10;
@@ -104,7 +105,10 @@ export class Replay implements AsyncDisposable {
         const { index, term } = entry;
         if (index > profile.lastIndex || state.membership !== profile.membership)
           profile = profileAt(input.facts, index, state.membership);
-        const result = applyInTurns(entry, state, profile);
+        const result =
+          input.facts.source === 'watch'
+            ? applyWatchedEntry(entry, state)
+            : applyInTurns(entry, state, profile);
         const applied = result instanceof Promise ? await result : result;
         const replayed = isAmbiguous(entry, applied)
           ? await this.#resolve(entry, applied, profile)
