@@ -115,7 +115,9 @@ function toConfig(settings: readonly Setting[]): Config {
     forwardsAfterSwitchover,
   } as Config);
   const serviceFlags = serviceFlagsOf(given, settings);
-  const values = { ...given, ...deriveVirtualUrls(given), serviceFlags };
+  // An archive goes on at the promoted cluster.
+  const afterPromote = given.afterPromote || given.archive !== undefined;
+  const values = { ...given, ...deriveVirtualUrls(given), serviceFlags, afterPromote };
   if (values.source !== 'zookeeper') return { ...values, ensemble: [] };
   // Clear sourceEndpoints so that no etcd client connects to ZooKeeper's ports. ZooKeeper has no
   // users that etcd could replicate.

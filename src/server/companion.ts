@@ -1,5 +1,4 @@
 import type { NamedPrimary } from '../clusters/primary/decide.ts';
-import type { ArchiveStatus } from '../history/archive/status.ts';
 import type { Mode, ModeContext } from './mode.ts';
 import type { Offers } from './operations/api.ts';
 import type { PairSituation } from './status/situation.ts';
@@ -15,11 +14,13 @@ export interface PairFacts extends PairSituation {
 
 /** Work that follows the pair's primary beside a mode: the archive. The mode knows nothing of it. */
 export interface Companion {
-  readonly status: ArchiveStatus | undefined;
+  readonly status: Pick<Status, 'archive' | 'history'>;
   /** The mode's operations, extended by the companion's part in them. */
   readonly operations: Offers;
   /** Returns at once. The data directory is locked, and the history is running. */
   start(): AsyncDisposable;
+  /** Takes note that the operator has confirmed a restored or replaced primary. */
+  followRestored(): Promise<void>;
 }
 
 export type CreateCompanion = (

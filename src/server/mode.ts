@@ -19,6 +19,8 @@ export interface ModeContext extends RunContext {
   readonly promotions: PromotionQueue;
   /** For a failover from a source that does not respond: see `findLoss`. */
   readonly observedLoss: () => Loss | undefined;
+  /** Call this when an operator's `resync` is about to be carried out. */
+  readonly onResync?: () => Promise<void>;
   /** Aborted when the process is asked to stop. */
   readonly signal: AbortSignal;
 }

@@ -109,6 +109,7 @@ export class Server<M extends Mode = Mode> {
       ...this.#shell.context,
       operations: new OperationController(errors),
       promotions,
+      onResync: async () => await this.#companion?.followRestored(),
       observedLoss: () => this.#loss.lossIn(facts()),
     };
     this.mode = createMode(this.#context);
@@ -250,7 +251,6 @@ export class Server<M extends Mode = Mode> {
     const dns = resolver.problems;
     const tasks = runningTasks();
     const history = this.#context.history?.status;
-    const archive = this.#companion?.status;
     const { mismatch } = this.#endpoints;
     const { isKubernetes, rejection } = this.#clients.clients;
     const situation = pairSituationOf(facts, this.mode.reversals);
@@ -260,7 +260,7 @@ export class Server<M extends Mode = Mode> {
       ...(dns.length > 0 && { dns }),
       ...(tasks.length > 0 && { tasks }),
       ...(history && { history }),
-      ...(archive && { archive }),
+      ...this.#companion?.status,
       ...(promotion && {
         promotion: afterConfirmation(this.#describe(promotion, facts), primary_record),
       }),

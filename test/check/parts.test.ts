@@ -10,12 +10,11 @@ import { KeyFilter } from '../../src/base/model/key-filter.ts';
 import { authDifferences } from '../../src/check/auth.ts';
 import { type Authenticate, compareLogins } from '../../src/check/logins.ts';
 import { persistentDifferences } from '../../src/check/recheck.ts';
-import type { CheckReport } from '../../src/check/report.ts';
-import { Findings } from '../../src/check/report.ts';
+import { type CheckReport, Findings, resultOf } from '../../src/check/report.ts';
 import { isSampled } from '../../src/check/sampling.ts';
 import { scopeOf } from '../../src/check/scope.ts';
 import type { Difference } from '../../src/check/types.ts';
-import { checkJson, checkText, exitCodeOf } from '../../src/cli/check/report.ts';
+import { checkObject, checkText, EXIT_CODES } from '../../src/cli/check/report.ts';
 import { confirmedIndexProbe } from '../../src/cli/check/run.ts';
 import { Pace } from '../../src/etcd/paging/pace.ts';
 import { removableAuth } from '../../src/ownership/ownership.ts';
@@ -292,7 +291,7 @@ describe('report', () => {
 
   test('a report without differences does not pass if a key could not be compared', () => {
     const partial = { ...report, total: 0, unknownKeys: 2 };
-    expect(exitCodeOf(partial)).toBe(3);
+    expect(EXIT_CODES[resultOf(partial)]).toBe(3);
     expect(checkText(partial, 20)).toMatch(
       /Not confirmed: 2 more keys .*\nNo differences in the rest/,
     );
@@ -318,12 +317,12 @@ describe('report', () => {
 
   test('the JSON report says when hashes were compared instead of keys', () => {
     const proofOf = (isByHash: boolean) =>
-      JSON.parse(checkJson({ report: { ...report, isByHash }, input }, 20)).proof;
+      checkObject({ report: { ...report, isByHash }, input }, 20).proof;
     expect([proofOf(true), proofOf(false)]).toEqual([{ kind: 'present-hash' }, undefined]);
   });
 
   test('the JSON report has the result, what was read, positions and differences', () => {
-    expect(JSON.parse(checkJson({ report, input }, 20))).toMatchObject({
+    expect(checkObject({ report, input }, 20)).toMatchObject({
       result: 'different',
       input,
       cluster_id: 'fedcba9876543210',
@@ -335,19 +334,19 @@ describe('report', () => {
   });
 
   test('exits with 0 if equal, 1 if different and 3 if unknown', () => {
-    expect(exitCodeOf(report)).toBe(1);
-    expect(exitCodeOf({ ...report, total: 0 })).toBe(0);
-    expect(exitCodeOf({ ...report, total: 0, unsettled: 1 })).toBe(3);
-    expect(exitCodeOf({ ...report, unsettled: 1 })).toBe(1);
+    expect(EXIT_CODES[resultOf(report)]).toBe(1);
+    expect(EXIT_CODES[resultOf({ ...report, total: 0 })]).toBe(0);
+    expect(EXIT_CODES[resultOf({ ...report, total: 0, unsettled: 1 })]).toBe(3);
+    expect(EXIT_CODES[resultOf({ ...report, unsettled: 1 })]).toBe(1);
   });
 
   test('exits with 3 when nothing differs but replication has stopped', () => {
     const stale = { ...report, total: 0, isStale: true };
-    expect(exitCodeOf(stale)).toBe(3);
+    expect(EXIT_CODES[resultOf(stale)]).toBe(3);
     expect(checkText(stale, 20)).toMatch(
       /No differences up to that point\.\nThe standby is not up to date: .*\n$/,
     );
-    expect(JSON.parse(checkJson({ report: stale, input }, 20))).toMatchObject({
+    expect(checkObject({ report: stale, input }, 20)).toMatchObject({
       result: 'unknown',
       stale: true,
     });

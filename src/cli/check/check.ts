@@ -1,10 +1,11 @@
 import type { Command } from 'commander';
+import { type ArchiveResult, describeReport, worstOf } from '../../archive/check/report.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { limitHeapGrowth } from '../../base/util/heap.ts';
 import { WAIT_SECONDS } from '../../check/check.ts';
 import { planRepair } from '../../check/repair-plan.ts';
-import type { CheckReport } from '../../check/report.ts';
+import { type CheckReport, resultOf } from '../../check/report.ts';
 import { scopeOf } from '../../check/scope.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
@@ -18,19 +19,25 @@ import { addOptions, parseClusterId, parseCount } from '../options/command-optio
 import { loadKeyConfig } from '../options/load-config.ts';
 import { openService } from '../pair/own-service.ts';
 import { ActiveInstance } from '../service/active-instance.ts';
-import { interruptSignal, preferPlainLog, stderrLogger } from '../terminal/command-io.ts';
+import {
+  interruptSignal,
+  preferPlainLog,
+  printJson,
+  stderrLogger,
+} from '../terminal/command-io.ts';
 import { print } from '../terminal/print.ts';
 import { checkEachMember } from './each-member.ts';
 import {
   type CheckFlags,
   checkOptionsFromFlags,
+  includesArchive,
   parsePercent,
   standaloneFlag,
   validateCheckFlags,
 } from './flags.ts';
 import { readLogins } from './logins.ts';
 import { applyRepair, requireRepairAccess } from './repair.ts';
-import { checkJson, type CheckOutcome, checkText, exitCodeOf } from './report.ts';
+import { checkObject, type CheckOutcome, checkText, EXIT_CODES } from './report.ts';
 import { CheckResumeFile } from './resume-file.ts';
 import { checkSource, type CommonCheckOptions } from './run.ts';
 import { ShownPlan } from './shown-plan.ts';
@@ -50,17 +57,22 @@ Examples:
   etcd-syncer check --config=/etc/etcd-syncer/config.yaml --only-prefix=/registry/secrets/ --no-auth
   etcd-syncer check --config=/etc/etcd-syncer/config.yaml --repair         # show the repair plan
   etcd-syncer check --config=/etc/etcd-syncer/config.yaml --repair --yes   # apply it
+  etcd-syncer check --source-endpoints=10.0.0.1:2379 --archive=s3://backups/prod --archive-identity=key.txt --json
 
 With --data-dir or --config, or with no flag beside the service, it uses the service's key filter. The standby
 is compared with the primary as of the last checkpoint, so a clean result says nothing about lag. With --mode=replica both
 sides are compared at the same revision, and --repair and --snapshot do not apply.
 
-Exit code 0: no differences, or none after the repair; 1: differences found; 3: the check was inconclusive, or
-replication has stopped.`;
+With --archive, it restores the newest moment to a temporary file, compares that with the primary, and checks the stored
+objects. Without --archive-identity, the local history stands in for their contents. Flags that select, limit or repair
+keys apply only to a standby, and leave the archive out.
+
+Exit code 0: no differences, or none after the repair; 1: differences or damage found; 3: the check was inconclusive,
+replication has stopped, or the archive is stale.`;
 
 export function checkCommand(parent: Command): void {
   addOptions(parent.command('check'), 'check')
-    .description('compare the standby with the primary at corresponding revisions')
+    .description('compare the standby and the archive with the primary')
     .option('--only-prefix <prefix>', "compare only the primary's keys under this prefix", '')
     .option('--keys-only', 'compare key names and their leases, but not values')
     .option(
@@ -96,7 +108,7 @@ export function checkCommand(parent: Command): void {
     .option('--limit <n>', 'maximum number of differences to list; all are counted', parseCount, 20)
     .option(
       '--wait <seconds>',
-      'how long to wait for a usable pair of revisions, and for changes in flight',
+      'how long to wait for a usable pair of revisions, for changes in flight, and for a late slice of the archive',
       parseCount,
       WAIT_SECONDS,
     )
@@ -128,12 +140,32 @@ export function checkCommand(parent: Command): void {
       limitHeapGrowth();
       preferPlainLog(options);
       const config = await loadKeyConfig(options);
-      const outcome = await check(config, options);
-      const { report, repair } = outcome;
-      if (options.json === true) process.stdout.write(checkJson(outcome, options.limit));
-      else print(process.stdout, checkText(report, options.limit, repair));
-      process.exitCode = exitCodeOf(report);
+      process.exitCode = EXIT_CODES[await checkAll(config, options)];
     });
+}
+
+/** Checks the archive and the standby, as far as there are any. Returns the worse result. */
+async function checkAll(config: Config, flags: CheckFlags): Promise<ArchiveResult> {
+  const archive = includesArchive(config, flags)
+    ? await (await import('./archive.ts')).checkArchiveOf(config, flags)
+    : undefined;
+  if (archive && flags.json !== true) print(process.stdout, describeReport(archive.report));
+  const standby = archive?.hasStandby === false ? undefined : await check(config, flags);
+  const result = worstOf([
+    archive?.report.result ?? 'equal',
+    standby ? resultOf(standby.report) : 'equal',
+  ]);
+  if (flags.json === true)
+    printJson({
+      ...(standby && checkObject(standby, flags.limit)),
+      result,
+      archive: archive?.report,
+    });
+  else if (standby) {
+    const text = checkText(standby.report, flags.limit, standby.repair);
+    print(process.stdout, archive ? `\nStandby:\n${text}` : text);
+  }
+  return result;
 }
 
 type Comparison = Omit<CheckOutcome, 'input'>;

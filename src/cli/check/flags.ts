@@ -2,6 +2,7 @@ import { Option as CommanderOption, InvalidArgumentError } from 'commander';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { defaultCheckOptions } from '../../check/check.ts';
+import { isArchiveOnly } from '../../config/configuration.ts';
 import type { FilterConfig } from '../../config/key-filter.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { Config } from '../../config/options.ts';
@@ -69,6 +70,22 @@ export function limitsReading(flags: CheckFlags): boolean {
   const { onlyPrefix, keysOnly, sample, maxRate, maxLoad, resume } = flags;
   const isPartial = onlyPrefix !== '' || keysOnly === true || sample < 100;
   return isPartial || maxRate > 0 || maxLoad < 100 || resume !== undefined;
+}
+
+/** Throws CONFIG_INVALID if flags that only a standby's check has leave out an archive that was asked for. */
+export function includesArchive(config: Config, flags: CheckFlags): boolean {
+  const { repair, snapshot, clusterId, logins, yes, noLeases, noAuth, maxLag } = flags;
+  if (config.archive === undefined) {
+    if (config.archiveIdentity === undefined) return false;
+    throw new SyncerError('CONFIG_INVALID', '--archive-identity needs --archive');
+  }
+  const isGiven = [repair, snapshot, clusterId, logins, yes, noLeases, noAuth];
+  if (!(limitsReading(flags) || maxLag > 0 || isGiven.some(each => each !== undefined)))
+    return true;
+  if (!isArchiveOnly(config) && config.archiveIdentity === undefined) return false;
+  const text =
+    "an archive is always checked in full: leave out the flags that select, limit or repair a standby's keys. Only --wait and --json apply";
+  throw new SyncerError('CONFIG_INVALID', text);
 }
 
 function findUnusedYes(config: Config, flags: CheckFlags): string | undefined {

@@ -14,8 +14,6 @@ import { escaped } from '../inspect/snapshot-report.ts';
  * no progress during the check. `kind` is set only for a ZooKeeper source.
  */
 
-const EXIT_CODES = { equal: 0, different: 1, unknown: 3 };
-
 /**
  * The comparison before a repair (`found`), the plan made from it, and the result of applying the
  * plan.
@@ -37,21 +35,22 @@ export interface CheckOutcome {
 }
 
 /**
- * Returns 0 if the clusters are equal and 1 if they differ. Returns 3 (unknown) if every difference
- * may be a change in flight, if replication has stopped, or if something could not be compared.
+ * The result is unknown if every difference may be a change in flight, if replication has stopped,
+ * or if something could not be compared.
  */
-export function exitCodeOf(report: CheckReport): number {
-  return EXIT_CODES[resultOf(report)];
-}
+export const EXIT_CODES = { equal: 0, different: 1, unknown: 3 };
 
 /**
  * Formats the report for --json. IDs are hex strings, bytes are escaped, and revisions are decimal
  * strings.
  */
-export function checkJson({ report, repair, input }: CheckOutcome, limit: number): string {
+export function checkObject(
+  { report, repair, input }: CheckOutcome,
+  limit: number,
+): Record<string, unknown> {
   const { clusterId, pairs, sourceRevision, first, firstUnsettled, total, counts } = report;
   const { keys, values, leases, users, roles } = report;
-  const object = {
+  return {
     result: resultOf(report),
     cluster_id: clusterId.toString(16),
     input,
@@ -81,7 +80,6 @@ export function checkJson({ report, repair, input }: CheckOutcome, limit: number
     seconds: Number(report.seconds.toFixed(3)),
     ...(repair === undefined ? {} : { repair: repairJson(repair, limit) }),
   };
-  return `${JSON.stringify(object, null, 2)}\n`;
 }
 
 function repairJson({ found, plan, postponed, done }: RepairOutcome, limit: number): unknown {

@@ -75,7 +75,7 @@ export const ARCHIVE_OPTIONS = {
     placeholder: '<duration>',
     plausibleSeconds: { max: 300 },
     help: 'how often new writes are uploaded, which is about as much as a restore can lose',
-    commands: ['run'],
+    commands: ['run', 'check'],
     ...NEEDS_ARCHIVE,
   },
   archiveRetention: {

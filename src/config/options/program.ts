@@ -36,7 +36,7 @@ export const PROGRAM_OPTIONS = {
   afterPromote: {
     schema: flag,
     default: false,
-    help: 'if the standby is already promoted, finish any remaining promotion steps and watch the old primary instead of exiting with an error',
+    help: 'if the standby is already promoted, finish any remaining promotion steps and watch the old primary instead of exiting with an error; --archive implies it',
     commands: ['run'],
     appliesTo: APPLIES.pair,
   },

@@ -97,6 +97,7 @@ export class EtcdClient extends EtcdConnection {
   openWatches = 0;
   /** True if `range` reads what the member has applied so far, which needs no quorum. */
   isSerializable = false;
+  #owned: Disposable | undefined;
   #bulk: EtcdClient | undefined;
   /** Sends the writes that the methods below have checked. */
   readonly #own = this[CREATE_WRITER](undefined);
@@ -161,9 +162,16 @@ export class EtcdClient extends EtcdConnection {
     return new EtcdClient(this.optionsWith({ endpoints }));
   }
 
+  /** Makes `close` also dispose of something that this client needs, such as the client that it came from. */
+  owning(resource: Disposable): this {
+    this.#owned = resource;
+    return this;
+  }
+
   override close(): void {
     this.#bulk?.close();
     super.close();
+    this.#owned?.[Symbol.dispose]();
   }
 
   /** @param clusterId of the cluster that the gate has examined */

@@ -185,6 +185,7 @@ export class MirrorInstance implements RoleWork {
         await this.#pause.perform(role.step, role.cause);
         return 'done';
       case 'resetting':
+        await this.#context.onResync?.();
         await emptyDataDir(config.dataDir);
         logger.warn('emptied the data directory to start over');
         return 'done';

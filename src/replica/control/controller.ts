@@ -198,6 +198,10 @@ export class Controller implements OperationHost {
     failed.throwIfAborted();
   }
 
+  get otherInstances(): number {
+    return this.#instances.urls.length;
+  }
+
   /** Returns why the current role does not allow the request, if it does not. */
   refusalOf(request: OperatorRequest, state = this.state): SyncerError | undefined {
     return findRefusal(state, request);

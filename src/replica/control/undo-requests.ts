@@ -223,8 +223,10 @@ export class UndoRequests implements UndoApi {
     const { signal } = this.#context;
     const { hasBase } = this.#controller;
     const request = { promotion, undoes, isFailover, hasBase, interrupted: undo?.pending, signal };
+    const isRecorded = undoes === 'promotion' && context.config.archive !== undefined;
+    const otherRecorders = isRecorded ? this.#controller.otherInstances : 0;
     const [checked, { blocker, missingProof, failure }] = await Promise.all([
-      planUndo(context, request),
+      planUndo(context, { ...request, otherRecorders }),
       guardUndo(context, undoTargetOf(promotion, undo)),
     ]);
     const protection = this.#controller.direction?.protection;

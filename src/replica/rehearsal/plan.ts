@@ -62,6 +62,8 @@ export interface UndoRequest {
   readonly isFailover: boolean;
   /** True if this instance could seed the standby without the source. */
   readonly hasBase: boolean;
+  /** The other instances that watch the promoted cluster for its archive. They stop once the undo begins. */
+  readonly otherRecorders?: number;
   /** The undo that this one continues. The standby may then have no leader. */
   readonly interrupted: PendingUndo | undefined;
   readonly signal: AbortSignal;
@@ -203,7 +205,8 @@ async function inspectStandby(context: Context, request: UndoRequest): Promise<C
   using clients = await logIn(context, peers, responding);
   const { client } = required(clients.all[0], "a member's client");
   const ports = clients.all.map(({ port }) => port);
-  const watchers = await countLastingWatchers(context, ports, request.signal);
+  const lasting = await countLastingWatchers(context, ports, request.signal);
+  const watchers = Math.max(0, lasting - (request.otherRecorders ?? 0));
   if (watchers > 0 && !promotion.keepsHistory) blockers.push(describeOpenWatches(watchers));
   const databaseBytes = toNumber((await client.status()).dbSize);
   const shortage = await diskSpaceShortage(config.dataDir.path, databaseBytes);

@@ -119,6 +119,8 @@ export interface ResyncReport {
         readonly awaits_comparison: boolean;
       }
     | undefined;
+  /** Set if only the archive or the history needed the resync. */
+  readonly standby_unchanged?: true;
   readonly dry_run: boolean;
   /** True if nothing was changed, because an earlier resync is still pending. */
   readonly asked_before: boolean;

@@ -9,7 +9,7 @@ import type { Answer } from './overview/types.ts';
 /* Assesses and words an archive's status, for a service with or without a standby. Pure. */
 
 /** Beyond the interval, this allows for an upload and its retries. */
-const STALE_SECONDS = 30;
+export const STALE_SECONDS = 30;
 /** A proof is due daily, and may need a few attempts. */
 const UNPROVEN_MS = 36 * 3_600_000;
 const SUBJECTS = ['shipping', 'proof', 'key'] as const;

@@ -19,7 +19,7 @@ import { type SealedFile, Spool } from './spool.ts';
 import { type Changes, sizeOfChanges, Tail } from './tail.ts';
 
 /** An empty slice shows that nothing has happened. Each also costs a read and a delete, later. */
-const REST_MS = 240_000;
+export const REST_MS = 240_000;
 /** A step that comes this much before the interval's end ships, since the next would be too late. */
 const EARLY_MS = 500;
 /** The archive is checked for having vanished after this many slices, or this long. */
