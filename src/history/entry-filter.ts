@@ -4,14 +4,17 @@ import type { Entry } from '../etcd/wire/types.ts';
 import type { Replayed } from './replay/replay.ts';
 import { payloadOf } from './request.ts';
 import { type Interval, includes, type Selection } from './selection.ts';
+import type { SourceFacts } from './store/source-facts.ts';
 
 /** Applies a selection to the entries of one replay. */
 export class EntryFilter {
   readonly #selection: Selection;
   readonly #indexes: Interval;
+  readonly #facts: Pick<SourceFacts, 'source'>;
 
   /** @param indexes the entries within the selection's times */
-  constructor(selection: Selection, indexes: Interval) {
+  constructor(selection: Selection, indexes: Interval, facts: Pick<SourceFacts, 'source'> = {}) {
+    this.#facts = facts;
     this.#selection = selection;
     this.#indexes = indexes;
   }
@@ -29,6 +32,10 @@ export class EntryFilter {
     if (revisions !== undefined && !includes(revisions, revision)) return false;
     if (entry !== undefined && !includes(this.#indexes, entry.index)) return false;
     if (users === undefined) return true;
+    if (this.#facts.source === 'watch') {
+      const text = `revision ${revision} was recorded through a watch, which does not show who wrote it: leave out --user`;
+      throw new SyncerError('CONFIG_INVALID', text);
+    }
     if (entry !== undefined) return users.includes(userOf(entry));
     const text = `etcd does not store who wrote revision ${revision}: leave out --user, or read a history or a WAL that has it`;
     throw new SyncerError('CONFIG_INVALID', text);

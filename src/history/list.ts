@@ -115,7 +115,7 @@ async function* listEntries(
 ): AsyncGenerator<ListedEntry> {
   const { isSelected, onlyDeletes = false } = selection;
   const { marks } = replay.input;
-  const filter = new EntryFilter(selection, indexes);
+  const filter = new EntryFilter(selection, indexes, replay.input.facts);
   const listsAll = isSelected === undefined && !onlyDeletes;
   const selectedIn = (changes: readonly Change[]): KeyWrite[] =>
     [...writesOf(changes)].filter(write => selectsWrite(selection, write));

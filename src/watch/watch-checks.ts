@@ -43,7 +43,7 @@ export async function* watchPreflight(
   using client = await sourceCluster(options).connect();
   yield* await collectFindings('source keys', () => checkKeyAccess(options, client));
   yield* await collectFindings('source leases', () => checkLeaseAccess(client));
-  yield* await collectFindings('source users', () => checkUserAccess(client));
+  yield* await collectFindings('source users', () => checkUserAccess(options, client));
   yield* await collectFindings('source release', () => checkVersion(client));
   yield* await collectFindings('source proxy', () => checkProxy(options, client));
   if (config.source === 'watch')
@@ -100,9 +100,17 @@ async function checkLeaseAccess(client: EtcdClient): Promise<Finding> {
       );
 }
 
-async function checkUserAccess(client: EtcdClient): Promise<Finding> {
+async function checkUserAccess(
+  { config }: SourcePreflightOptions,
+  client: EtcdClient,
+): Promise<Finding> {
   const check = 'source users';
   const isAllowed = await isPermitted(() => client.userNames());
+  if (!isAllowed && config.source === 'watch' && config.historyRetention > 0) {
+    const text =
+      'a history or an archive begins with a snapshot of the primary: grant the source user the root role';
+    return failed(check, 'SOURCE_PERMISSION', text);
+  }
   return isAllowed
     ? ok(check, 'users and roles can be read')
     : notice(
@@ -121,7 +129,7 @@ async function checkVersion(client: EtcdClient): Promise<Finding> {
   if (!isAllowed) return skipped(check, 'the primary reports its version to the root role only');
   if (!watchBugsOf(version).losesEvents)
     return ok(check, 'this etcd version is not known to lose watch events');
-  const text = `etcd ${version} can lose watch events during a compaction: etcd-syncer detects this and compares all keys`;
+  const text = `etcd ${version} can lose watch events during a compaction: etcd-syncer detects this and reads all keys again`;
   return notice(check, 'SOURCE_EVENTS_LOST', text);
 }
 

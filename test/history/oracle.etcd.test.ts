@@ -6,73 +6,17 @@ import { expect, test } from 'vitest';
 import { nightlyTest } from '../kit/nightly.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { until } from '../kit/until.ts';
-import type { Fields } from '../oracle/client.ts';
 import { Dice } from '../oracle/dice.ts';
 import { clearAlarms, startPair } from '../oracle/end-to-end.ts';
 import { Generator } from '../oracle/generate.ts';
 import { PASSWORDS } from '../oracle/generate-auth.ts';
-import { OracleLoad, type Requests } from '../oracle/load.ts';
+import { OracleLoad } from '../oracle/load.ts';
 import { run, startRestored, untilRecorded } from './commands.ts';
+import { keepingRoot, rootOf } from './oracle-load.ts';
 
 const SEED = Number(process.env.HISTORY_SEED ?? 55);
 const RESTORES = 20;
 const UNDOS = 6;
-const ALL_KEYS = { key: Buffer.from('\0'), range_end: Buffer.from('\0') };
-/** A shorter lease could expire in a restored cluster before it has been read. */
-const LONG_TTL = 60;
-
-/** Leaves out the requests that could lock the test out. */
-function keepingRoot(generator: Generator): Requests {
-  return {
-    next() {
-      for (;;) {
-        const isSetup = generator.preparations > 0;
-        const operation = generator.next();
-        const isRisky =
-          operation.kind === 'auth-disable' || Object.values(operation.request).includes('root');
-        if (isSetup || !isRisky) return operation;
-      }
-    },
-  };
-}
-
-function rootOf(load: OracleLoad) {
-  const call = (method: string, request: Fields = {}) =>
-    load.callAsRoot(0, 'check', method, request);
-  const revisionOf = ({ header }: Fields): number => Number((header as Fields).revision);
-  const leases = async (): Promise<Map<unknown, number>> => {
-    const ttls = new Map<unknown, number>();
-    for (const { ID } of (await call('Lease/LeaseLeases')).leases as Fields[])
-      ttls.set(ID, Number((await call('Lease/LeaseTimeToLive', { ID })).grantedTTL));
-    return ttls;
-  };
-  return {
-    put: async () => revisionOf(await call('KV/Put', { key: Buffer.from('marker') })),
-    async revokeShortLeases(): Promise<boolean> {
-      for (const [ID, ttl] of await leases())
-        if (ttl < LONG_TTL) await call('Lease/LeaseRevoke', { ID });
-      return true;
-    },
-    async read() {
-      const range = await call('KV/Range', ALL_KEYS);
-      const { hash, compact_revision } = await call('Maintenance/HashKV');
-      const auth = new Map<string, unknown>();
-      for (const name of (await call('Auth/UserList')).users as string[])
-        auth.set(`user ${name}`, (await call('Auth/UserGet', { name })).roles);
-      for (const role of (await call('Auth/RoleList')).roles as string[])
-        auth.set(`role ${role}`, (await call('Auth/RoleGet', { role })).perm);
-      const keys = (range.kvs as Fields[]).map(each => JSON.stringify(each));
-      return {
-        revision: revisionOf(range),
-        keys,
-        hash,
-        compact_revision,
-        leases: await leases(),
-        auth,
-      };
-    },
-  };
-}
 
 test.each(await releasesForLongSuites(1))(
   'on $version, restores after a random load equal the source at their revisions',

@@ -211,7 +211,7 @@ export class RevertPlan implements UndoPlan, AsyncDisposable {
     if (earlier?.rowsUpTo !== undefined && infersDeletesIn(selection, compacted))
       await this.#addCompacted(earlier, timeline);
     else if (state.revision > this.endRevision) this.#noteMissedWrites(state);
-    const filter = new EntryFilter(selection, indexes);
+    const filter = new EntryFilter(selection, indexes, replay.input.facts);
     const { to } = selection.revisions ?? ALWAYS;
     const hasEnded = (): boolean => state.revision >= to || state.resolved.index >= indexes.to;
     const hadEnded = hasEnded();

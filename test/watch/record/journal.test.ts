@@ -130,6 +130,14 @@ test('each revision is replayed as one, and polls add none', async () => {
   expect(await watched.history.list({ isSelected: () => true })).toEqual(['3 a,b,a', '4 b']);
 });
 
+test('a selection by user is refused, because a watch shows none', async () => {
+  await using watched = await Watched.start();
+  watched.add([{}]);
+  await watched.reopen();
+  const users = ['root' as ByteString];
+  await expect(watched.history.list({ users })).rejects.toThrow('leave out --user');
+});
+
 test('a lease is granted before its first key, even if it has ended since', async () => {
   await using watched = await Watched.start();
   watched.add(
