@@ -27,6 +27,7 @@ export const compact = (revision: number) => request(7, new Writer().uintField(1
 export class Recording {
   readonly dataDir = new DataDir(mkdtempSync(join(tmpdir(), 'etcd-syncer-history-')));
   readonly failures: unknown[] = [];
+  tap: LogTap | undefined;
   #storage: Storage | undefined;
   #restores = 0;
 
@@ -36,8 +37,10 @@ export class Recording {
   }
 
   /** @param switchover opens the log of its new source */
-  async open(switchover?: Switchover): Promise<this> {
-    const clusterId = switchover?.to.clusterId ?? CLUSTER_ID;
+  async open(
+    switchover?: Switchover,
+    clusterId = switchover?.to.clusterId ?? CLUSTER_ID,
+  ): Promise<this> {
     const dataDir = this.dataDir.afterSwitchovers(switchover ? 1 : 0);
     mkdirSync(dataDir.path, { recursive: true });
     this.#storage = await openStorage(dataDir, clusterId, 2 ** 30, () => undefined);
@@ -48,12 +51,13 @@ export class Recording {
       versions: async () => [],
       download: () => Promise.reject(new Error('there is no source')),
     };
-    new LogTap(
+    this.tap = new LogTap(
       this.dataDir.timelines,
       source,
       error => this.failures.push(error),
       () => switchover,
-    ).start();
+    );
+    this.tap.start();
     return this;
   }
 

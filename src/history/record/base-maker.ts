@@ -200,6 +200,8 @@ export class BaseMaker {
     await tap.beginPart(signal);
     const room = (freeBytes - reserveBytes(0)) / COPIES_ON_DISK;
     const file = await tap.source.download(pathOf.work(root), room, signal);
+    // If the log has begun again, its new timeline must exist before the download counts as done.
+    await tap.idle();
     // A timeline's times must not decrease, even if the clock was set back.
     const timeMs = Math.max(Date.now(), endMs);
     if (file !== undefined && tap.dir === dir)

@@ -1,8 +1,9 @@
 import { rm } from 'node:fs/promises';
-import { errorText, SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
+import { errorText, SyncerError } from '../../../base/errors/errors.ts';
 import { SnapshotFile } from '../../../storage/snapshot/snapshot-file.ts';
 import { isComputed } from '../../replay/carried.ts';
 import type { Base, BaseFile } from '../../store/layout.ts';
+import { orDamage } from '../format/errors.ts';
 import type { HeaderFields, SliceHeader } from '../format/header.ts';
 import { type ArchivedBase, baseName, parseBaseName } from '../format/names.ts';
 import { readHeader } from '../objects.ts';
@@ -130,13 +131,9 @@ export class Bases {
   }
 
   async #announcedIn(number: number): Promise<HeaderFields['base']> {
-    try {
-      return (await readHeader(this.#options.store, number, this.#signal)).base;
-    } catch (error) {
-      // A base without its announcer would not count.
-      if (toSyncerError(error).code === 'ARCHIVE_DAMAGED') return undefined;
-      throw error;
-    }
+    const header = await orDamage(readHeader(this.#options.store, number, this.#signal));
+    // A base without its announcer would not count.
+    return header instanceof SyncerError ? undefined : header.base;
   }
 
   #inBackground(work: () => Promise<void>): void {

@@ -4,7 +4,7 @@ import { orAborted } from '../../../base/util/or-aborted.ts';
 import { pause } from '../../../base/util/pause.ts';
 import { readUnlessLonger } from '../../../base/util/read-at-most.ts';
 import { basesOf, type Catalog, type StoredCatalog } from '../catalog.ts';
-import { damagedObject } from '../format/errors.ts';
+import { damagedObject, orDamage } from '../format/errors.ts';
 import type { HeaderFields, SliceHeader } from '../format/header.ts';
 import { type ArchivedBase, baseName, sliceName } from '../format/names.ts';
 import { type SliceContents, sealSlice } from '../format/slice.ts';
@@ -105,20 +105,20 @@ export class Chain {
     return lowest;
   }
 
-  /** Returns the damage, if the head or its timeline's newest base is gone. Writing would not show that. */
-  async findDamage(signal: AbortSignal): Promise<SyncerError | undefined> {
-    const [head, base] = [this.head, this.bases.at(-1)];
-    try {
-      if (head !== undefined) await readSlice(this.#store, head.number, signal);
-      if (base === undefined) return undefined;
-      const body = await this.#store.read(baseName(base), signal, 1);
-      if (body === undefined) return damagedObject(baseName(base), 'is missing');
-      await readUnlessLonger(body, 1);
-      return undefined;
-    } catch (error) {
-      if (toSyncerError(error).code !== 'ARCHIVE_DAMAGED') throw error;
-      return toSyncerError(error);
-    }
+  /** Returns the damage of a slice, unless retention has given it up. */
+  async findDamage(number: number, signal: AbortSignal): Promise<SyncerError | undefined> {
+    if (this.head === undefined || number < this.head.oldest) return undefined;
+    const slice = await orDamage(readSlice(this.#store, number, signal));
+    return slice instanceof SyncerError ? slice : undefined;
+  }
+
+  /** Throws ARCHIVE_DAMAGED if the newest base is gone. The catalog is then outdated. */
+  async requireBase(signal: AbortSignal): Promise<void> {
+    const base = this.bases.at(-1);
+    if (base === undefined) return;
+    const body = await this.#store.read(baseName(base), signal, 1);
+    if (body === undefined) throw damagedObject(baseName(base), 'is missing');
+    await readUnlessLonger(body, 1);
   }
 
   async #append(

@@ -114,7 +114,7 @@ export class Session {
     const damage =
       Math.max(stored, nextNumber - 1) > (head?.number ?? 0)
         ? new SyncerError('ARCHIVE_DAMAGED', text)
-        : await this.#chain.findDamage(this.#signal);
+        : await this.#chain.findDamage(head?.number ?? 0, this.#signal);
     if (damage !== undefined) this.#endTimeline(damage);
     this.#checked = { number: head?.number ?? 0, atMs: performance.now() };
     await this.#bases.resume();
@@ -285,9 +285,10 @@ export class Session {
     const { number, atMs } = this.#checked;
     if (head.number - number >= CHECK.slices || performance.now() - atMs >= CHECK.ms) {
       this.#checked = { number: head.number, atMs: performance.now() };
-      const damage = await this.#chain.findDamage(this.#signal);
-      // The next session reads what is left.
-      if (damage !== undefined) throw damage;
+      await this.#chain.requireBase(this.#signal);
+      // A store that has lost its newest objects still takes new ones, so an earlier head is read.
+      const damage = await this.#chain.findDamage(Math.max(number, head.began), this.#signal);
+      if (damage !== undefined) this.#endTimeline(damage);
     }
     if (this.#doubt?.timeline !== head.timeline) this.#bases.passOn(own.bases, head);
   }

@@ -185,9 +185,10 @@ export class Shipper {
     }
   }
 
-  async #noteStored(number: number): Promise<void> {
+  /** @param step how far the note may fall behind */
+  async #noteStored(number: number, step = SLICES_PER_NOTE): Promise<void> {
     this.#attempts = this.#failures = 0;
-    if (this.#noted > 0 && number >= this.#noted && number < this.#noted + SLICES_PER_NOTE) return;
+    if (this.#noted > 0 && number >= this.#noted && number < this.#noted + step) return;
     this.#noted = number;
     await this.#options.stored.save({ url: this.#options.store.url, number });
   }
@@ -219,6 +220,8 @@ export class Shipper {
     const shipRest = async (): Promise<void> => {
       while (await session.step(role, true));
       await session.idle();
+      const head = session.catalog.ends.at(-1);
+      if (head && this.#noted > 0) await this.#noteStored(head.number, 1);
     };
     const timeout = new AbortController();
     const timer = setTimeout(() => timeout.abort(new Timeout(LAST_SLICE_MS)), LAST_SLICE_MS);

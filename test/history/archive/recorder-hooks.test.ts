@@ -1,0 +1,62 @@
+import { renameSync } from 'node:fs';
+import { expect, test, vi } from 'vitest';
+import type { Logger } from '../../../src/base/logger.ts';
+import { HistoryRecorder } from '../../../src/history/record/recorder.ts';
+import { pathOf } from '../../../src/history/store/layout.ts';
+import { until } from '../../kit/until.ts';
+import { put, Recording } from '../recording.ts';
+
+const { signal } = new AbortController();
+
+/** For this recorder, everything is old enough to expire, and no base is due. */
+function recorderOf(recording: Recording): HistoryRecorder {
+  return new HistoryRecorder({
+    root: recording.dataDir.timelines,
+    retentionMs: 3_600_000,
+    maxBytes: 2 ** 30,
+    expiry: { cutoffMs: () => Number.POSITIVE_INFINITY },
+    sourceTimeMs: async () => undefined,
+    logger: { info: () => undefined } as unknown as Logger,
+    errors: { report: error => void recording.failures.push(error) },
+  });
+}
+
+test('a part expires only once it has been shipped', async () => {
+  await using recording = await new Recording().open();
+  await recording.append([put('a'), put('b')]);
+  await recording.close();
+  const { out, index, revision } = await recording.restore({ kind: 'index', at: 2 }, true);
+  const timeMs = Date.now();
+  renameSync(out, pathOf.base((await recording.folder()).dir, { index, revision, timeMs }));
+
+  const recorder = recorderOf(recording);
+  let shippedMs = timeMs - 1;
+  recorder.keepAfter(() => shippedMs);
+  await using _running = recorder.start();
+  await until(() => recorder.status !== undefined, 'the first maintenance');
+  expect((await recording.folder()).bases).toHaveLength(2);
+  shippedMs = timeMs + 1;
+  await until(async () => (await recording.folder()).bases.length === 1, 'the expiry');
+  expect(recording.failures).toEqual([]);
+});
+
+test('a snapshot is downloaded on request, and only then', async () => {
+  await using recording = await new Recording().open();
+  await recording.append([put('a')]);
+  await recording.close();
+  const { tap } = await recording.open();
+  if (tap === undefined) throw new Error('the log has no tap');
+  tap.onClose();
+  await tap.idle();
+
+  const recorder = recorderOf(recording);
+  const download = vi.fn(async () => undefined);
+  recorder.record({ ...tap.source, download });
+  using _contact = setInterval(() => recorder.noteContact(0), 100);
+  await using _running = recorder.start();
+  await until(() => recorder.status?.windows.length === 1, 'the first maintenance');
+  expect(download).not.toHaveBeenCalled();
+  await recorder.downloadBase(signal);
+  expect(download).toHaveBeenCalledOnce();
+  expect(recording.failures).toEqual([]);
+});
