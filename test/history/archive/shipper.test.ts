@@ -261,6 +261,7 @@ describe('two writers', () => {
     await runFor(240_000);
     expect(first.status.state).toBe('blocked');
     expect(await keysIn(store)).toBe(4);
+    await runUntil(() => first.status.state === 'shipping', 240_000);
     await first.shipped();
     expect(await keysIn(store)).toBe(5);
   });
@@ -299,6 +300,31 @@ describe('another primary', () => {
     expect(await keysIn(store)).toBe(keys + 10);
     expect(host.status.periods).toHaveLength(2);
     expect(readdirSync(host.recording.dataDir.path)).not.toContain('archive-consent');
+  });
+
+  test("a former primary's rest does not hide the loss at the new one", async () => {
+    const host = await shipping();
+    host.role = { kind: 'active', primary: 8n, predecessors: [CLUSTER_ID] };
+    await runFor(20_000);
+    expect(host.status.loss_seconds).toBeGreaterThanOrEqual(15);
+  });
+
+  test("a watch's revision shows that the primary has gone back", async () => {
+    const recordByWatch = async (keys: number): Promise<Host> => {
+      const host = await Host.create(store, keys);
+      const facts = { source: 'watch' as const, min_lease_ttl: 2, eras: [], readings: [] };
+      await factsFile((await host.recording.folder()).dir).write(facts);
+      return host.start();
+    };
+    const first = await recordByWatch(1);
+    await first.shipped();
+    await first.write(5);
+    first.role = { kind: 'active', primary: CLUSTER_ID, predecessors: [], revision: 7 };
+    await runUntil(() => first.head?.revision === 7, 300_000);
+    await first.stop();
+    const restored = await recordByWatch(4);
+    await runUntil(() => restored.status.problem?.text.includes('has been restored'));
+    expect(await keysIn(store)).toBe(6);
   });
 
   test('a switchover leaves no gap, even if the last commit has no mark', async () => {

@@ -3,6 +3,7 @@ import { onTestFinished, vi } from 'vitest';
 import { consentIn } from '../../../src/archive/consent.ts';
 import type { SyncerError } from '../../../src/base/errors/errors.ts';
 import type { Logger } from '../../../src/base/logger.ts';
+import { Writer } from '../../../src/etcd/wire/cursor.ts';
 import type { Identity } from '../../../src/history/archive/format/keys.ts';
 import { readArchive } from '../../../src/history/archive/read/archived-timelines.ts';
 import { runArchiveJob } from '../../../src/history/archive/ship/archive-jobs.ts';
@@ -13,7 +14,7 @@ import type { LogTap } from '../../../src/history/record/log-tap.ts';
 import type { Target } from '../../../src/history/replay/target.ts';
 import { Workspace } from '../../../src/history/replay/workspace.ts';
 import { restore } from '../../../src/history/restore/restore.ts';
-import { CLUSTER_ID, put, Recording } from '../recording.ts';
+import { CLUSTER_ID, Recording } from '../recording.ts';
 import type { MemoryStore } from './memory-store.ts';
 import { newFolder } from './store-contract.ts';
 
@@ -59,6 +60,13 @@ const runJob = (async (job: ArchiveJob) => {
   }
 }) as RunJob;
 
+/** Its request ID is its revision, as in a watch's entries. */
+function putAt(index: number, value: string): Uint8Array {
+  const put = new Writer(32).textField(1, `k${index}`).textField(2, value);
+  const header = new Writer().uintField(1, index + 1);
+  return new Writer(32).bytesField(4, put.take()).bytesField(100, header.take()).take();
+}
+
 /** A data directory with a real log and history, and its shipper. It needs the fake clock. */
 export class Host {
   readonly recording = new Recording();
@@ -100,12 +108,10 @@ export class Host {
   }
 
   /** Entry N writes the key kN. */
-  async write(count: number, value?: string): Promise<void> {
+  async write(count: number, value = 'v'): Promise<void> {
     const first = this.recording.log.lastIndex + 1;
     this.#contact();
-    await this.recording.append(
-      Array.from({ length: count }, (_, i) => put(`k${first + i}`, value)),
-    );
+    await this.recording.append(Array.from({ length: count }, (_, i) => putAt(first + i, value)));
   }
 
   start(options: Partial<ShipperOptions> = {}): this {
@@ -143,7 +149,11 @@ export class Host {
   /** Waits until the archive has every write, and the status says so. */
   async shipped(): Promise<void> {
     const { lastIndex } = this.recording.log;
-    await runUntil(() => this.head?.last === lastIndex && this.status.loss_seconds === 0);
+    await runUntil(() => this.head?.last === lastIndex && this.status.loss_seconds === 0).catch(
+      (cause: unknown) => {
+        throw new Error(`not shipped: ${JSON.stringify(this.status)}`, { cause });
+      },
+    );
   }
 
   get #tap(): LogTap | undefined {

@@ -139,7 +139,7 @@ export class Session {
         const { tail } = shipping;
         if (tail.hasMarks && (isLast || next || this.#isDue(shipping))) await this.#ship(shipping);
         if (!this.#isHeadSound) return true;
-        noteProgress(shipping, next === undefined ? role : undefined);
+        if (next === undefined) noteProgress(shipping, role);
         if (tail.hasBacklog) return true;
         if (next === undefined && !isLast) await this.#maintain(shipping);
         if (next === undefined) return false;
@@ -395,13 +395,13 @@ export function notShipping(): SyncerError {
   return new SyncerError('ARCHIVE_PROOF', 'this process is not writing the archive at the moment');
 }
 
-/** @param role undefined if a later local timeline is being recorded */
-function noteProgress(shipping: Shipping, role: ActiveRole | undefined): void {
+function noteProgress(shipping: Shipping, { primary, revision = 0 }: ActiveRole): void {
   const { completeMs, isAtRest } = shipping.tail;
-  if (completeMs === undefined) return;
+  // A former primary's rest says nothing about the writes at the present one.
+  const isFormer = primary !== undefined && primary !== shipping.own.clusterId;
+  if (completeMs === undefined || isFormer) return;
   shipping.progress = { completeMs, isAtRest };
   if (completeMs <= shipping.sample.timeMs) return;
   shipping.revision = Math.max(shipping.revision, shipping.sample.revision);
-  const revision = role?.primary === shipping.own.clusterId ? role.revision : undefined;
-  shipping.sample = { revision: revision ?? 0, timeMs: Date.now() };
+  shipping.sample = { revision: primary === undefined ? 0 : revision, timeMs: Date.now() };
 }
