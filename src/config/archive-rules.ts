@@ -14,6 +14,8 @@ export function findArchiveProblem(config: Config): string | undefined {
   if (archive === undefined) return undefined;
   if (config.prefix.length + config.excludePrefix.length > 0)
     return '--archive cannot be used with --prefix or --exclude-prefix, because an archive holds the whole cluster: give it a service of its own';
+  if (config.sourceEndpoints.length === 0)
+    return '--archive needs --source-endpoints, for snapshots of the primary and for the proof';
   if (config.historyRetention === 0)
     return `--archive uploads the local history, so --history-retention cannot be 0: omit it to keep ${ARCHIVED_HISTORY_RETENTION}`;
   if (archiveUnencrypted && archiveRecipient.length > 0)

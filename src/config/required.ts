@@ -63,6 +63,13 @@ export function requireMirrorOptions(config: Config): void {
   txnLimits(config.maxTxnOps, config.maxRequestBytes, sharesKeys);
 }
 
+/** Validates the options of a service with an archive and no standby, without reading any file. */
+export function requireRecordingOptions(config: Config): void {
+  const problem = config.source === 'raft' ? findPeerPortProblem(config) : undefined;
+  if (problem !== undefined) throw new SyncerError('CONFIG_INVALID', problem);
+  requireListenerCertificates(config);
+}
+
 /** Validates the password and the certificates for one side's client API. */
 export async function requireClientFiles(
   side: OptionPrefix,

@@ -19,6 +19,7 @@ import { diskUsage } from '../base/util/disk-usage.ts';
 import { diskSpaceShortage, freeBytes } from '../base/util/files.ts';
 import { percentilesOf } from '../base/util/percentiles.ts';
 import { formatBytes, formatCountOf } from '../base/util/units.ts';
+import { isArchiveOnly } from '../config/configuration.ts';
 import type { Config } from '../config/options.ts';
 import type { HttpConfig } from '../config/options/http.ts';
 import type { ProgramConfig } from '../config/options/program.ts';
@@ -189,7 +190,7 @@ export async function* hostPreflight(
   if (options.isStandalone && config.historyRetention > 0)
     yield* await checkHistoryFiles(config.dataDir.timelines, options.signal);
   if (options.isStandalone) yield* await collectFindings('local log', () => checkLog(config));
-  yield* checkRemoteAdmin(config);
+  if (!isArchiveOnly(config)) yield* checkRemoteAdmin(config);
   // Only the `preflight` command tests the port, because `run` already holds it.
   if (options.isStandalone) yield* await collectFindings('http port', () => checkHttpPort(config));
   yield* await collectFindings('our certificates', () => checkLocalCertificates(config));

@@ -1,5 +1,6 @@
 import { type Finding, ok, skipped, warning } from '../base/errors/finding.ts';
 import { formatBytes, formatSeconds } from '../base/util/units.ts';
+import { isArchiveOnly } from '../config/configuration.ts';
 import type { Config } from '../config/options.ts';
 import { KEPT_BASES, KEPT_PERIODS } from '../history/store/retention.ts';
 import { describeRate, isSample, type WriteRate } from './write-rate.ts';
@@ -21,6 +22,8 @@ const COPIES = {
   replica: 3 + SAVED,
   /** The bases, and the state from which the newest is written. */
   history: KEPT_BASES + STATE,
+  /** The file of a proof, and its sealed copy. */
+  archive: 2,
 };
 const RESERVE_BYTES = GIB;
 /** More than KEPT_PERIODS, so that the write rate can grow by a third. */
@@ -32,7 +35,8 @@ export interface SourceLoad {
   readonly writeRate: WriteRate | undefined;
 }
 
-type Limits = Pick<Config, 'mode' | 'logMaxSize' | 'historyRetention'>;
+type Limits = Pick<Config, 'mode' | 'logMaxSize' | 'historyRetention'> &
+  Partial<Pick<Config, 'archive' | 'destEndpoints'>>;
 
 /** Returns a --log-max-size with which the retention holds, or undefined if the present one does. */
 export function raisedLogSize(limits: Omit<Limits, 'mode'>, rate: WriteRate): string | undefined {
@@ -42,14 +46,17 @@ export function raisedLogSize(limits: Omit<Limits, 'mode'>, rate: WriteRate): st
 
 /** @param availableBytes the free space, and what the data directory already uses */
 export function evaluateDisk(limits: Limits, load: SourceLoad, availableBytes: number): Finding {
-  const { mode, logMaxSize, historyRetention } = limits;
+  const { mode, logMaxSize, historyRetention, archive } = limits;
   const { databaseBytes, writeRate } = load;
   // The figure is for the limit that `evaluateRetention` asks for.
   const logBytes =
     writeRate === undefined || holdsRetention(limits, writeRate)
       ? logMaxSize
       : GIB * Math.ceil(suggestedBytes(limits, writeRate) / GIB);
-  const copies = COPIES[mode] + (historyRetention > 0 ? COPIES.history : 0);
+  const copies =
+    (isArchiveOnly({ ...limits, source: 'raft' }) ? 0 : COPIES[mode]) +
+    (historyRetention > 0 ? COPIES.history : 0) +
+    (archive === undefined ? 0 : COPIES.archive);
   const needed = logBytes + copies * (databaseBytes ?? 0) + RESERVE_BYTES;
   const [total, data] =
     databaseBytes === undefined

@@ -117,6 +117,9 @@ const FINDINGS: Rows<Exclude<CheckName, Advice | FailbackCheck>> = {
   'snapshot space': [FULL_DISK],
   history: [BUSY_PRIMARY],
   'history files': [script('history-base-damaged/mirror')],
+  'archive store': [
+    test('archive/service.etcd.test.ts', 'refuses what an archive alone cannot do'),
+  ],
   'local log': [script('preflight-of-damaged-log/mirror')],
   'data directory': [script('preflight-after-restore/mirror')],
   'our certificates': [MIRROR_HOST],

@@ -18,6 +18,7 @@ type HostCheck =
   | 'snapshot space'
   | 'history'
   | 'history files'
+  | 'archive store'
   | 'local log'
   | 'data directory'
   | 'our certificates'

@@ -1,10 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import {
+  formatArchiveService,
+  formatArchiveServiceLine,
+} from '../../archive/service/status-text.ts';
 import { actionOf, isErrorCode } from '../../base/errors/error-codes.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { printable, printableData } from '../../base/util/printable.ts';
 import { completeEtcdctl } from '../../clusters/etcdctl-commands.ts';
-import { configurationOf } from '../../config/configuration.ts';
+import { configurationOf, isArchiveOnly } from '../../config/configuration.ts';
 import { contextOf } from '../../config/context.ts';
 import { modeFacts } from '../../config/mode-facts.ts';
 import type { Config } from '../../config/options.ts';
@@ -16,6 +20,7 @@ import {
   type GatewayStatus,
 } from '../../gateway/status.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
+import type { ArchiveServiceStatus } from '../../server/status/archive-service.ts';
 import type { AssessedStatus } from '../../server/status/status.ts';
 import { formatStatus, formatStatusLine } from '../../server/status/text/status-text.ts';
 import { formatSummary } from '../../server/status/text/summary-text.ts';
@@ -23,6 +28,7 @@ import { type Terminal, wrap } from '../../server/status/text/text-layout.ts';
 import { lastErrorFile } from '../../storage/data-dir/last-error.ts';
 import { addOptions, configOf, type Flags } from '../options/command-options.ts';
 import { isKitFile } from '../options/kit-file.ts';
+import { noStandbyError } from '../options/needs-standby.ts';
 import { isGatewayDirectory } from '../pair/find/candidates.ts';
 import { fetchLocalGateway, isServiceHost, noGatewayError } from '../pair/find/gateways.ts';
 import { fetchOwnStatus } from '../pair/own-service.ts';
@@ -53,6 +59,8 @@ Examples:
   etcd-syncer status --archive=s3://backups/prod    # what it can restore; needs no service
   etcd-syncer status --watch --interval=10 >> status.log    # one line per update
   etcd-syncer status --json --http-url=https://10.1.0.4:9380 --http-server-ca-file=/etc/etcd-syncer/ca.crt`;
+
+type AnyStatus = AssessedStatus | ArchiveServiceStatus | GatewayStatus;
 
 interface StatusFlags extends Flags {
   readonly gateway?: boolean;
@@ -116,9 +124,12 @@ async function showKit(config: Config, flags: StatusFlags): Promise<void> {
   if (flags.exitCode) process.exitCode = VERDICT_EXIT_CODES[status.verdict.state];
 }
 
-/** Throws STATUS_UNREACHABLE if the process does not respond. */
+/** Throws STATUS_UNREACHABLE if the process does not respond, and CONFIG_INVALID if it has no standby. */
 export async function fetchStatus(running: Pick<RunningSyncer, 'call'>): Promise<AssessedStatus> {
-  return (await running.call({ path: '/status', asOperator: 'if-possible' })) as AssessedStatus;
+  const response = await running.call({ path: '/status', asOperator: 'if-possible' });
+  const status = response as AssessedStatus | ArchiveServiceStatus;
+  if (status.mode === 'archive') throw noStandbyError();
+  return status;
 }
 
 /** Shows the gateway instead of the service only where no service belongs, so that it hides no outage. */
@@ -126,7 +137,7 @@ async function fetchAny(
   running: RunningSyncer,
   config: Config,
   flags: StatusFlags,
-): Promise<AssessedStatus | GatewayStatus> {
+): Promise<AnyStatus> {
   const { httpUrl, dataDir } = config;
   const meansGateway =
     flags.gateway === true || isGatewayDirectory(dataDir) || isGatewayFile(config.config);
@@ -139,7 +150,7 @@ async function fetchAny(
     if (httpUrl === undefined) return await fetchOwnStatus(running, config);
     const request = { path: '/status?fresh', acceptsGateway: true };
     const status = await running.call({ ...request, asOperator: 'if-possible' });
-    return status as AssessedStatus | GatewayStatus;
+    return status as AnyStatus;
   } catch (error) {
     const isSilent = error instanceof SyncerError && error.code === 'STATUS_UNREACHABLE';
     if (!isSilent || flags.gateway === true) throw error;
@@ -149,16 +160,19 @@ async function fetchAny(
   }
 }
 
-function formatAny(
-  status: AssessedStatus | GatewayStatus,
-  { verbose }: StatusFlags,
-  terminal: Terminal,
-): string {
+function formatAny(status: AnyStatus, { verbose }: StatusFlags, terminal: Terminal): string {
   // A gateway suggests commands for the service's host, where this command's flags would be wrong.
   if ('gateway' in status)
     return (verbose ? formatGatewayStatus : formatGatewaySummary)(printableData(status), terminal);
-  const format = verbose ? formatStatus : formatSummary;
-  return format(printableData(status), { ...terminal, complete: runnable });
+  const completing = { ...terminal, complete: runnable };
+  if (status.mode === 'archive')
+    return formatArchiveService(printableData(status), completing, verbose === true);
+  return (verbose ? formatStatus : formatSummary)(printableData(status), completing);
+}
+
+function formatLine(status: AnyStatus): string {
+  if ('gateway' in status) return formatGatewayLine(status);
+  return status.mode === 'archive' ? formatArchiveServiceLine(status) : formatStatusLine(status);
 }
 
 async function explainSilence(error: SyncerError, options: Config): Promise<never> {
@@ -168,7 +182,7 @@ async function explainSilence(error: SyncerError, options: Config): Promise<neve
   const cause =
     (await describeExit(options)) ??
     ` If it has failed, the last error in its log says why.${start}`;
-  const text = `${error.message}. While no instance is running, nothing is replicated${effect}.${cause}`;
+  const text = `${error.message}. While no instance is running, nothing is ${isArchiveOnly(options) ? 'archived' : 'replicated'}${effect}.${cause}`;
   throw new SyncerError(error.code, text, {}, { cause: error });
 }
 
@@ -217,7 +231,7 @@ async function renderUpdate(
     const name = 'gateway' in status ? status.gateway.listen_addr : running.url;
     const terminal = { ...stdoutTerminal(), reservedRows: 1 };
     if (isDrawn) return `${at}  ${printable(name)}\n${formatAny(status, flags, terminal)}`;
-    return `${at}  ${printable('gateway' in status ? formatGatewayLine(status) : formatStatusLine(status))}`;
+    return `${at}  ${printable(formatLine(status))}`;
   } catch (error) {
     if (!(error instanceof SyncerError)) throw error;
     const { code, message } = error;

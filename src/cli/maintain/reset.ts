@@ -35,7 +35,8 @@ export function resetCommand(parent: Command): void {
       if (flags.force !== true) await refuseBacklog(dataDir);
       await warnOfUnfinished(commandContext(config), 'reset');
       const name = printable(dataDir.path);
-      await confirm(`Delete the log and state in ${name}, which a failover needs?`, flags);
+      const use = existsSync(dataDir.archiveOnly.path) ? '' : ', which a failover needs';
+      await confirm(`Delete the log and state in ${name}${use}?`, flags);
       await dataDir.reset(new Date());
       print(process.stdout, `Emptied ${name}. Its history and saved data were kept.\n`);
     });

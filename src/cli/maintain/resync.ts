@@ -1,10 +1,14 @@
 import type { Command } from 'commander';
 import { SyncerError } from '../../base/errors/errors.ts';
+import { printable } from '../../base/util/printable.ts';
+import { isArchiveOnly } from '../../config/configuration.ts';
+import type { Config } from '../../config/options.ts';
 import { RESYNC_PATH, type ResyncReport } from '../../server/operations/api.ts';
-import { addOptions, type Flags, parseClusterId } from '../options/command-options.ts';
+import { addOptions, configOf, type Flags, parseClusterId } from '../options/command-options.ts';
+import { noStandbyError } from '../options/needs-standby.ts';
 import { postAndWait } from '../service/long-request.ts';
 import { openOperationServer, withFallback } from '../service/operation-server.ts';
-import { printResult } from '../terminal/command-io.ts';
+import { commandContext, interruptSignal, printResult } from '../terminal/command-io.ts';
 
 /*
  * The `resync` command, for a source that was restored from a backup or rebuilt. It only rewrites
@@ -18,7 +22,8 @@ Examples:
   etcd-syncer resync --source-endpoints=10.0.0.1:2379 --dest-endpoints=10.1.0.1:2379
 
 Use this after the primary was restored from a backup, started with --force-new-cluster, or rebuilt. It needs no
-data directory, and can run on any host that reaches both clusters.
+data directory, and can run on any host that reaches both clusters. For an archive without a standby, run it on
+the service's host.
 
 Exit code 0: the resync was requested, now or earlier; 3: it was not, with the reason in the output.`;
 
@@ -30,7 +35,7 @@ interface ResyncFlags extends Flags {
 export function resyncCommand(parent: Command): void {
   addOptions(parent.command('resync'), 'run')
     .description(
-      'resynchronize the standby after the primary was restored from a backup or rebuilt',
+      'resynchronize the standby or archive after the primary was restored from a backup or rebuilt',
     )
     .option('--dry-run', 'show the findings and the plan without changing anything')
     .option('--force', 'resynchronize even if there is no sign that it is needed')
@@ -44,6 +49,9 @@ export function resyncCommand(parent: Command): void {
     .action(async (options: ResyncFlags) => {
       if (options.clusterId !== undefined && options.force !== true)
         throw new SyncerError('CONFIG_INVALID', '--cluster-id needs --force');
+      const config = configOf(options);
+      if (isArchiveOnly(config) && config.httpUrl === undefined)
+        return await resyncArchive(config, options);
       await using server = await openOperationServer(options, 'resync');
       const body = {
         dry_run: options.dryRun,
@@ -55,6 +63,21 @@ export function resyncCommand(parent: Command): void {
       )) as ResyncReport;
       printResult(options, report, () => resyncText(report));
     });
+}
+
+async function resyncArchive(config: Config, flags: ResyncFlags): Promise<void> {
+  if (flags.clusterId !== undefined) throw noStandbyError();
+  const { requestResync } = await import('../../archive/service/resync.ts');
+  const request = { force: flags.force === true, dryRun: flags.dryRun === true };
+  const signal = interruptSignal('the resync was not requested');
+  const report = await requestResync(commandContext(config), request, signal);
+  printResult(flags, report, () => [
+    `Primary:  cluster ${report.cluster_id}`,
+    `Found:    ${printable(report.reason)}`,
+    '',
+    ...(report.dry_run ? ['Nothing was changed. Without --dry-run:'] : []),
+    'The service begins a new timeline from a snapshot of this primary: at once if it is running, otherwise at its next start. The history and the archive keep their earlier timelines.',
+  ]);
 }
 
 function resyncText(report: ResyncReport): string {

@@ -27,6 +27,7 @@ import { stderrLogger } from '../terminal/command-io.ts';
 import { completeCommandsWith } from '../terminal/runnable.ts';
 import { effectOf } from './effects.ts';
 import { isKitFile } from './kit-file.ts';
+import { refuseWithoutStandby } from './needs-standby.ts';
 import { configureOptionHelp, describeOption } from './option-help.ts';
 
 /** A command's parsed flags. Many commands have these three, with the same meaning. */
@@ -48,6 +49,7 @@ export function addOptions(commander: Commander, command: Command): Commander {
   if (commander.name() === 'init') return commander;
   commander.hook('preAction', () => addFoundOptions(commander));
   commander.hook('preAction', () => checkDirectory(commander));
+  commander.hook('preAction', () => refuseWithoutStandby(commander));
   return commander;
 }
 

@@ -21,13 +21,18 @@ const READING = [
  * does a --dry-run, which must refuse whatever the real run would.
  */
 export function effectOf(command: Command): Search['effect'] {
-  const { parent, args } = command;
-  const name = parent?.parent ? `${parent.name()} ${command.name()}` : command.name();
+  const name = nameOf(command);
   if (STARTING.includes(name)) return 'starts';
   const isReading =
     READING.includes(name) ||
     (name === 'check' && command.opts().repair !== true) ||
     (name === 'fence' && command.opts().stopWrites !== true) ||
-    (name === 'log-level' && args.length === 0);
+    (name === 'log-level' && command.args.length === 0);
   return isReading ? 'reads' : 'changes';
+}
+
+/** Includes the parent of a sub-command. */
+export function nameOf(command: Command): string {
+  const { parent } = command;
+  return parent?.parent ? `${parent.name()} ${command.name()}` : command.name();
 }

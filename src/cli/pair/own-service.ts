@@ -10,6 +10,11 @@ import { etcdSidesOf, type KnownPair, matchCluster, readStoredIds } from './matc
 
 /* Keeps a configuration file away from another pair's service, which may have the same HTTP port. */
 
+/** A service with only an archive has little more than a source. */
+type Served = Partial<Pick<Status, 'destination' | 'member_lists' | 'checkpoint_prefix_hash'>> & {
+  readonly source: { readonly cluster_id?: string };
+};
+
 /**
  * Returns a client for the service that the options select. With a configuration file, its calls throw
  * STATUS_UNREACHABLE rather than reach a process at --http-listen that may serve another pair.
@@ -41,7 +46,7 @@ export async function fetchOwnStatus(
 
 async function requireOwnService(context: Context, port: RunningSyncer): Promise<void> {
   const { config } = context;
-  const status = (await port.call({ path: '/status' })) as Status;
+  const status = (await port.call({ path: '/status' })) as Served;
   const pair = pairOf(status);
   const { stored, failure } = await readStoredIds(config);
   const matches = await Promise.all(
@@ -61,18 +66,18 @@ async function requireOwnService(context: Context, port: RunningSyncer): Promise
   throw new SyncerError('STATUS_UNREACHABLE', text);
 }
 
-function pairOf({ source, destination, member_lists: lists }: Status): KnownPair {
+function pairOf({ source, destination, member_lists: lists }: Served): KnownPair {
   const clusters = lists === undefined ? [] : [lists.source, lists.destination];
   return {
-    clusterIds: [source, destination, ...clusters].map(each => each.cluster_id).filter(isKnownId),
+    clusterIds: [source, destination, ...clusters].map(each => each?.cluster_id).filter(isKnownId),
     addresses: clusters.flatMap(({ endpoints }) => endpoints),
   };
 }
 
 /** True if the service has a cluster that the data directory does not know. */
-function contradicts({ source, dest }: StoredClusterIds, status: Status): boolean {
+function contradicts({ source, dest }: StoredClusterIds, status: Served): boolean {
   if (source === undefined || dest === undefined) return false;
-  const served = [status.source.cluster_id, status.destination.cluster_id].filter(isKnownId);
+  const served = [status.source.cluster_id, status.destination?.cluster_id].filter(isKnownId);
   return served.some(id => id !== source.cluster_id && id !== dest.cluster_id);
 }
 

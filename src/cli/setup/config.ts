@@ -11,7 +11,7 @@ import { isBareNumber } from '../../config/values.ts';
 import { configWarnings, optionWarnings } from '../../config/warnings.ts';
 import { httpOptionsOf } from '../../server/admin-client.ts';
 import { readToken } from '../../server/http/admin-auth.ts';
-import { modeOf } from '../modes.ts';
+import { serviceOf } from '../modes.ts';
 import { addOptions, settingsOf } from '../options/command-options.ts';
 import { printResult } from '../terminal/command-io.ts';
 import { type Line, verbatim } from '../terminal/print.ts';
@@ -61,12 +61,12 @@ async function validate(
   readsFiles: boolean,
 ): Promise<SyncerError | undefined> {
   const { config } = loaded;
-  const mode = modeOf(config);
+  const service = serviceOf(config);
   try {
     refuseUnsafeOptions(loaded);
-    mode.validateOptions(config);
+    service.validateOptions(config);
     if (!readsFiles) return undefined;
-    await mode.validateFiles(config, process.env);
+    await service.validateFiles(config, process.env);
     await requireClientFiles('source', config, process.env);
     if (appliesIn('peerCertFile', config)) await loadTlsFiles(peerFilesOf(config));
     const { tls, tokenFile } = httpOptionsOf(config);

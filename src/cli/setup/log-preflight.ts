@@ -1,7 +1,7 @@
 import { toSyncerError } from '../../base/errors/errors.ts';
 import { createLogger } from '../../base/logger.ts';
 import type { Context } from '../../config/context.ts';
-import { modeOf } from '../modes.ts';
+import { serviceOf } from '../modes.ts';
 
 /**
  * Runs the preflight checks in the background while `run` starts, and logs their findings. They
@@ -22,7 +22,7 @@ export async function logPreflight(
       signal,
       isStandalone: false,
     };
-    for await (const { check, state, code, text } of modeOf(config).preflight(options)) {
+    for await (const { check, state, code, text } of serviceOf(config).preflight(options)) {
       if (signal.aborted) return;
       const isProblem = state === 'warning' || state === 'error';
       if (isProblem) logger.warn({ code, check }, `preflight: ${text}`);

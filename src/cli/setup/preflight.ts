@@ -8,7 +8,7 @@ import type { Config } from '../../config/options.ts';
 import { configWarnings } from '../../config/warnings.ts';
 import type { WriteRate } from '../../preflight/write-rate.ts';
 import { checkKit } from '../kit/kit-status.ts';
-import { modeOf } from '../modes.ts';
+import { serviceOf } from '../modes.ts';
 import { addOptions, settingsOf } from '../options/command-options.ts';
 import { isKitFile } from '../options/kit-file.ts';
 import { completeConfig } from '../options/load-config.ts';
@@ -93,9 +93,9 @@ async function checkService(
 ): Promise<Finding[]> {
   refuseUnsafeOptions(loaded);
   const config = await completeConfig(loaded.config);
-  const mode = modeOf(config);
-  mode.validateOptions(config);
-  await mode.validateFiles(config, process.env);
+  const service = serviceOf(config);
+  service.validateOptions(config);
+  await service.validateFiles(config, process.env);
   const warnings = configWarnings(loaded, process.env);
   for (const finding of warnings) onFinding(finding);
   return [...warnings, ...(await runChecks(config, onFinding))];
@@ -119,7 +119,7 @@ export async function runChecks(
   const signal = interruptSignal('interrupted before all checks had run');
   const findings: Finding[] = [];
   const options = { config, environment: process.env, logger, signal, isStandalone: true };
-  for await (const finding of modeOf(config).preflight({ ...options, writeRate })) {
+  for await (const finding of serviceOf(config).preflight({ ...options, writeRate })) {
     signal.throwIfAborted();
     onFinding(finding);
     findings.push(finding);

@@ -3,11 +3,12 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { Configuration } from '../../base/model/configuration.ts';
 import { limitHeapGrowth } from '../../base/util/heap.ts';
 import { refuseUnsafeOptions } from '../../config/applicability.ts';
-import { contextOf } from '../../config/context.ts';
+import { isArchiveOnly } from '../../config/configuration.ts';
+import { type Context, contextOf } from '../../config/context.ts';
 import { configWarnings } from '../../config/warnings.ts';
 import { captureGrpcLog } from '../../etcd/client/grpc-log.ts';
 import { Server } from '../../server/server.ts';
-import { modeOf } from '../modes.ts';
+import { modeOf, serviceOf } from '../modes.ts';
 import { addOptions, settingsOf } from '../options/command-options.ts';
 import { refuseKitFile } from '../options/kit-file.ts';
 import { completeConfig } from '../options/load-config.ts';
@@ -42,7 +43,7 @@ function examplesFor(configuration: Configuration): string {
 
 export function runCommand(parent: Command): void {
   addOptions(parent.command('run'), 'run')
-    .description('replicate from the primary to the standby until stopped')
+    .description('replicate from the primary to a standby, an archive or both, until stopped')
     .addHelpText('before', ({ command }) => examplesFor(choiceOf(command).configuration))
     .action(async options => {
       limitHeapGrowth();
@@ -53,8 +54,8 @@ export function runCommand(parent: Command): void {
       captureGrpcLog(logger);
       using _ = logProgress(logger);
       const context = contextOf(config, logger);
-      const mode = modeOf(config);
-      const server = new Server(context, await mode.loadService());
+      const service = serviceOf(config);
+      const server = await createServer(context);
       handleSignals(logger, 'shutting down after the writes in flight', () => server.stop());
       const stopPreflight = new AbortController();
       let preflight: Promise<void> | undefined;
@@ -64,8 +65,8 @@ export function runCommand(parent: Command): void {
           logger.warn({ code, check }, text);
         }
         refuseUnsafeOptions(loaded);
-        mode.validateOptions(config);
-        await mode.validateFiles(config, process.env);
+        service.validateOptions(config);
+        await service.validateFiles(config, process.env);
         preflight = logPreflight(context, stopPreflight.signal);
         await server.run(() => announceService(loaded, process.env, logger));
       } catch (error) {
@@ -77,4 +78,13 @@ export function runCommand(parent: Command): void {
         await preflight;
       }
     });
+}
+
+async function createServer(context: Context): Promise<Pick<Server, 'run' | 'stop'>> {
+  const { config } = context;
+  if (isArchiveOnly(config)) {
+    const { ArchiveService } = await import('../../archive/service/service.ts');
+    return new ArchiveService(context);
+  }
+  return new Server(context, await modeOf(config).loadService());
 }

@@ -19,9 +19,12 @@ export interface ArchiveServiceStatus
 }
 
 /** Only a learner has a member ID, a leader, a term and peers. */
-export interface ArchivedSource extends Partial<SourceStatus> {
+export interface ArchivedSource
+  extends Partial<Omit<SourceStatus, 'cluster_id' | 'silent_seconds'>> {
   readonly kind: 'raft' | 'watch';
   readonly connected: boolean;
+  readonly cluster_id?: string | undefined;
+  readonly silent_seconds?: number | undefined;
   /** With --source=raft: the last committed entry that has arrived. */
   readonly index?: number | undefined;
   /** With --source=watch: the last revision that has arrived. */

@@ -30,7 +30,11 @@ export function hasLearner(status: Status): boolean {
  * True when the source's heartbeats are overdue. An open connection is not enough, since it may be
  * to a follower.
  */
-export function isSilent({ source }: Status): boolean {
+export function isSilent({
+  source,
+}: {
+  readonly source: Pick<Status['source'], 'silent_seconds' | 'heartbeat_seconds'>;
+}): boolean {
   return source.silent_seconds > Math.max(SILENT_SECONDS, 2 * (source.heartbeat_seconds ?? 0));
 }
 

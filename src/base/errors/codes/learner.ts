@@ -22,6 +22,8 @@ export const LEARNER_ERRORS = {
     why: '`etcdctl member remove` or `etcd-syncer leave` was run, or the primary was restored from a backup, which drops its learners. The standby keeps its data.',
     action: `${LEARNER_REMOVED} To keep it, fence the primary and run \`etcd-syncer promote --accept-loss\`. To follow the primary, run \`etcd-syncer resync --force\`.`,
     actionIn: {
+      archive:
+        'If the learner was removed to end the archive, disable the etcd-syncer service. If that was a mistake, restart etcd-syncer with --join, which adds a new learner. If the primary was restored on purpose, run `etcd-syncer resync` first.',
       replica: `${LEARNER_REMOVED} A restart with --join then leaves the standby unchanged, and \`etcd-syncer status\` names the commands that fail over, or follow the primary.`,
     },
     effect: 'stops',

@@ -6,6 +6,8 @@ const FIX_DISK =
 
 const REBUILD =
   'Check whether the primary is up. If it is down, keep --data-dir; to fail over, follow docs/4-recover/failover.md. If it is up, stop the service, check the disk (`dmesg`), move the contents of --data-dir aside except for `timelines`, and start etcd-syncer. With --source=raft (the default), start it with --join, which can stay set afterwards. The standby keeps its data, and only differences are written.';
+const REBUILD_ARCHIVE =
+  'Stop the service, check the disk (`dmesg`), run `etcd-syncer reset`, and start the service again. The history and the archive are kept, and continue after a gap.';
 const REBUILD_REPLICA =
   'Check whether the primary is up. If it is down, keep --data-dir, stop the service, and fail over with `etcd-syncer promote --accept-loss --standby-only`. If it is up, stop the service, check the disk (`dmesg`), run `etcd-syncer reset`, and start the service again. Do not remove its learner, which shows whether the clusters have swapped roles. Every member of the standby then receives a new snapshot.';
 
@@ -52,6 +54,7 @@ export const LOCAL_ERRORS = {
     why: 'The disk lost or changed data in the file that the message names.',
     action: REBUILD,
     actionIn: {
+      archive: REBUILD_ARCHIVE,
       replica: REBUILD_REPLICA,
     },
     effect: 'stops',
@@ -96,6 +99,7 @@ export const LOCAL_ERRORS = {
     why: 'The disk lost or changed data, or a file was truncated. The message says what cannot be read.',
     action: REBUILD,
     actionIn: {
+      archive: REBUILD_ARCHIVE,
       replica: REBUILD_REPLICA,
     },
     effect: 'stops',

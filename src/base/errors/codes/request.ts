@@ -53,8 +53,12 @@ export const REQUEST_ERRORS = {
     what: '`resync` changed nothing, because it found no reason to overwrite the standby.',
     why: "There is no sign that the primary was restored or recreated, or the standby has no checkpoint (etcd-syncer's progress record). The message says which.",
     action: `If nothing has been replicated yet, start \`etcd-syncer run\`, which fills the standby without a resync. If you know that either cluster was restored or emptied, and the primary's data should overwrite the standby's, ${BACK_UP_DESTINATION} and repeat \`resync\` with --force. If neither applies, no action is needed.`,
+    actionIn: {
+      archive:
+        'Start the service, which reports a restored primary within a minute, and run `etcd-syncer status`. If you know that the primary was restored, repeat `resync` with --force.',
+    },
     effect: 'stops',
-    appliesTo: APPLIES.mirror,
+    appliesTo: [...APPLIES.mirror, ...APPLIES.archiveOnly],
   },
   CHECK_NO_CHECKPOINT: {
     what: "`check` cannot compare, because the standby has no checkpoint (etcd-syncer's progress record) for this primary.",

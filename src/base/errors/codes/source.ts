@@ -3,6 +3,8 @@ import { APPLIES } from '../../model/configuration.ts';
 import { CHOOSE_DATA, COMPARE_DATA, SRVR } from './common-advice.ts';
 import type { ErrorSection } from './description.ts';
 
+const FOLLOW_IN_ARCHIVE =
+  'If the primary was restored or recreated on purpose, run `etcd-syncer resync`, and start the service: the archive continues with a new timeline. The earlier writes stay in it, and `etcd-syncer restore` gives them back.';
 const CORRECT_LOGIN =
   'Correct --source-user and its password (--source-password-file), and restart etcd-syncer.';
 
@@ -25,6 +27,8 @@ export const SOURCE_ERRORS = {
     action:
       "From etcd-syncer's host, run `etcdctl --endpoints=SOURCE endpoint health`. If the primary is healthy, run `etcd-syncer preflight` to test the peer URLs and certificates. Leave etcd-syncer running: it reconnects by itself. If the primary is lost for good, follow docs/4-recover/failover.md.",
     actionIn: {
+      archive:
+        "From etcd-syncer's host, run `etcdctl --endpoints=SOURCE endpoint health`. If the primary is healthy, run `etcd-syncer preflight`. Leave etcd-syncer running: it reconnects by itself. If the primary is lost for good, restore it as in docs/2-set-up/archive.md.",
       watch:
         "From etcd-syncer's host, run `etcdctl --endpoints=SOURCE endpoint health`, and repair what fails. Leave etcd-syncer running: it reconnects by itself. If the primary is lost for good, follow docs/4-recover/failover.md.",
       zookeeper: `For each server, run ${SRVR}. If none shows \`Mode: leader\`, repair the ensemble. If one does, run \`etcd-syncer preflight\` to test the connections from this host. Leave etcd-syncer running: it reconnects by itself. If the ensemble is lost for good, follow docs/4-recover/failover.md.`,
@@ -38,6 +42,7 @@ export const SOURCE_ERRORS = {
     action:
       "Correct --source-user and its password (--source-password-file), and restart etcd-syncer. If you have no login, `run` can do without one: list the members' peer URLs in --source-peers, and omit --join, --source-user and --source-endpoints. A user with the root role must then add etcd-syncer to the primary: `etcdctl member add etcd-syncer --learner --peer-urls=URL`, with the URL in --initial-advertise-peer-urls.",
     actionIn: {
+      archive: CORRECT_LOGIN,
       watch: CORRECT_LOGIN,
       zookeeper: CORRECT_LOGIN,
       replica: CORRECT_LOGIN,
@@ -51,6 +56,8 @@ export const SOURCE_ERRORS = {
     action:
       'At the primary, run `etcdctl user grant-role USER root` for the user in --source-user, then restart etcd-syncer. If only --join was denied, you can instead run `etcdctl member add NAME --learner --peer-urls=URL` yourself before the restart, with the URL in --initial-advertise-peer-urls.',
     actionIn: {
+      archive:
+        'At the primary, run `etcdctl user grant-role USER root` for the user in --source-user, then restart etcd-syncer.',
       watch:
         'At the primary, grant the user in --source-user read access to the replicated keys, or the root role if users and roles should be replicated too. Then restart etcd-syncer.',
       zookeeper:
@@ -74,6 +81,7 @@ export const SOURCE_ERRORS = {
     why: "The cluster ID has changed: the primary's URLs point to another cluster, or the primary was recreated or restored. The standby is unchanged, and may hold the newest data.",
     action: `Check that --source-endpoints and --source-peers name the right cluster. If not, correct them and restart etcd-syncer. If the primary was recreated or restored, ${COMPARE_DATA}. ${CHOOSE_DATA.mirror} While you decide, let the service keep restarting: each start renews the standby's leases, which expire after --lease-ttl-floor (10 minutes by default).`,
     actionIn: {
+      archive: `Check that --source-endpoints names the right cluster. If not, correct it and restart etcd-syncer. ${FOLLOW_IN_ARCHIVE}`,
       replica: `Check that --source-endpoints and --source-peers name the right cluster. If not, correct them and restart etcd-syncer. If the primary was recreated or restored, ${COMPARE_DATA}. ${CHOOSE_DATA.replica}`,
     },
     effect: 'stops',
@@ -84,6 +92,7 @@ export const SOURCE_ERRORS = {
     why: 'The primary was restored from a backup, recreated with the same URLs and token, or started with --force-new-cluster, or it lost acknowledged data. The standby is unchanged, and may hold newer data than the primary.',
     action: `To decide which side's data to keep, ${COMPARE_DATA}. ${CHOOSE_DATA.mirror} Meanwhile, leave the service enabled, unless the error says not to restart: it renews the standby's leases.`,
     actionIn: {
+      archive: FOLLOW_IN_ARCHIVE,
       replica: `To decide which side's data to keep, ${COMPARE_DATA}. ${CHOOSE_DATA.replica}`,
     },
     effect: 'stops',
