@@ -61,7 +61,8 @@ export function resyncCommand(parent: Command): void {
       const report = (await withFallback(server, ({ client }) =>
         postAndWait(client, RESYNC_PATH, body),
       )) as ResyncReport;
-      printResult(options, report, () => resyncText(report));
+      const text = report.standby_unchanged ? newTimelineText : resyncText;
+      printResult(options, report, () => text(report));
     });
 }
 
@@ -71,13 +72,20 @@ async function resyncArchive(config: Config, flags: ResyncFlags): Promise<void> 
   const request = { force: flags.force === true, dryRun: flags.dryRun === true };
   const signal = interruptSignal('the resync was not requested');
   const report = await requestResync(commandContext(config), request, signal);
-  printResult(flags, report, () => [
+  printResult(flags, report, () => newTimelineText(report));
+}
+
+function newTimelineText(
+  report: Pick<ResyncReport, 'cluster_id' | 'reason' | 'dry_run' | 'standby_unchanged'>,
+): string[] {
+  return [
     `Primary:  cluster ${report.cluster_id}`,
     `Found:    ${printable(report.reason)}`,
     '',
     ...(report.dry_run ? ['Nothing was changed. Without --dry-run:'] : []),
     'The service begins a new timeline from a snapshot of this primary: at once if it is running, otherwise at its next start. The history and the archive keep their earlier timelines.',
-  ]);
+    ...(report.standby_unchanged ? ['The standby is left as it is.'] : []),
+  ];
 }
 
 function resyncText(report: ResyncReport): string {

@@ -86,5 +86,10 @@ async function createServer(context: Context): Promise<Pick<Server, 'run' | 'sto
     const { ArchiveService } = await import('../../archive/service/service.ts');
     return new ArchiveService(context);
   }
-  return new Server(context, await modeOf(config).loadService());
+  const createMode = await modeOf(config).loadService();
+  // A learner records the history by itself.
+  const recordsByWatch = config.source === 'watch' && config.historyRetention > 0;
+  if (config.archive === undefined && !recordsByWatch) return new Server(context, createMode);
+  const { BesideStandby } = await import('../../archive/beside/beside-standby.ts');
+  return new Server(context, createMode, 'service', (...parts) => new BesideStandby(...parts));
 }
