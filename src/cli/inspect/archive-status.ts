@@ -2,6 +2,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { printable } from '../../base/util/printable.ts';
 import { formatSeconds } from '../../base/util/units.ts';
 import { periodsOf } from '../../history/archive/catalog.ts';
+import { readSlice } from '../../history/archive/objects.ts';
 import { readContents } from '../../history/archive/read/contents.ts';
 import type { Period } from '../../history/archive/status.ts';
 import { openStore, type StoreOptions } from '../../history/archive/stores/open-store.ts';
@@ -25,7 +26,8 @@ export async function showArchive(location: StoreOptions, flags: Flags): Promise
   }
   using store = await openStore(location);
   const signal = interruptSignal('the command was interrupted');
-  const { catalog, outlines, faults } = await readContents(store, signal);
+  const readEnd = async (number: number) => (await readSlice(store, number, signal)).header;
+  const { catalog, outlines, faults } = await readContents(store, signal, readEnd);
   const provenMs = catalog.ends.at(-1)?.proven_ms;
   const archive: StoredArchive = {
     url: store.url,

@@ -20,8 +20,15 @@ export interface StoredCatalog extends Catalog {
   readonly unreadable: readonly { readonly number: number; readonly error: SyncerError }[];
 }
 
+/** Throws ARCHIVE_DAMAGED for a slice that must not count as the end of a timeline. */
+export type HeaderReader = (number: number) => Promise<SliceHeader>;
+
 /** Takes one listing of the bases, a search for the newest slice, and one header for each timeline. */
-export async function readCatalog(store: Store, signal: AbortSignal): Promise<StoredCatalog> {
+export async function readCatalog(
+  store: Store,
+  signal: AbortSignal,
+  read: HeaderReader = number => readHeader(store, number, signal),
+): Promise<StoredCatalog> {
   const bases = await listBases(store, signal);
   const known = Math.max(0, (bases.at(-1)?.announcer ?? 0) - 1);
   const newest =
@@ -29,7 +36,7 @@ export async function readCatalog(store: Store, signal: AbortSignal): Promise<St
   const ends: SliceHeader[] = [];
   const unreadable: StoredCatalog['unreadable'][number][] = [];
   for (let number = newest?.number ?? 0; number >= (ends.at(-1)?.oldest ?? 1);) {
-    const end = await orDamage(readEnd(store, number, bases, signal));
+    const end = await orDamage(readEnd(read, number, bases));
     if (end instanceof SyncerError) {
       unreadable.unshift({ number, error: end });
       number = await findSliceBefore(store, number, signal);
@@ -43,14 +50,13 @@ export async function readCatalog(store: Store, signal: AbortSignal): Promise<St
 
 /** A foreign slice would hide the real timelines. So one that no base vouches for must fit the chain. */
 async function readEnd(
-  store: Store,
+  read: HeaderReader,
   number: number,
   bases: readonly ArchivedBase[],
-  signal: AbortSignal,
 ): Promise<SliceHeader> {
-  const end = await readHeader(store, number, signal);
+  const end = await read(number);
   if (end.previous === undefined || basesOf({ ends: [], bases }, end).length > 0) return end;
-  const before = await orDamage(readHeader(store, end.first - 1, signal));
+  const before = await orDamage(read(end.first - 1));
   if (before instanceof SyncerError || before.id === end.previous) return end;
   throw damagedObject(sliceName(number), 'belongs to another archive');
 }

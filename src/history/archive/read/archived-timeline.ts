@@ -7,7 +7,6 @@ import type { ReplayInput, Timeline } from '../../replay/timeline.ts';
 import type { Workspace } from '../../replay/workspace.ts';
 import { restore } from '../../restore/restore.ts';
 import type { Base } from '../../store/layout.ts';
-import type { SourceFacts } from '../../store/source-facts.ts';
 import { damagedObject, orDamage } from '../format/errors.ts';
 import type { SliceHeader } from '../format/header.ts';
 import type { Identity } from '../format/keys.ts';
@@ -83,7 +82,8 @@ class Parts {
 
   async open(base: Base): Promise<ReplayInput> {
     const run = this.runOf(base);
-    const facts = await this.#newestFacts(this.#own(base));
+    // An upgrade or a wrong result is noticed after the entries that it concerns have been shipped.
+    const { facts } = await this.#chain.open(this.#outline.end.number);
     const trusted = requireTrusted(facts, base);
     run.readings.push(...facts.readings);
     const path = await this.#snapshots.getOrInsertComputed(base, () => this.#fetch(base));
@@ -111,16 +111,6 @@ class Parts {
       this.#outline.bases.find(each => each === base),
       'a base of this timeline',
     );
-  }
-
-  /** An upgrade or a wrong result is noticed after the entries that it concerns have been shipped. */
-  async #newestFacts({ announcer }: AnnouncedBase): Promise<SourceFacts> {
-    const { end } = this.#outline;
-    for (let number = end.number; number > announcer; number -= 1) {
-      const slice = await orDamage(this.#chain.open(number));
-      if (!(slice instanceof SyncerError)) return slice.facts;
-    }
-    return (await this.#chain.open(announcer)).facts;
   }
 
   /** Returns the path of a base's snapshot. A damaged one is computed from the base before it. */

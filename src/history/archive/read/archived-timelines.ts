@@ -4,7 +4,7 @@ import type { Workspace } from '../../replay/workspace.ts';
 import type { StoredCatalog } from '../catalog.ts';
 import type { SliceHeader } from '../format/header.ts';
 import type { Identity } from '../format/keys.ts';
-import { identitiesFor } from '../format/slice.ts';
+import { identitiesFor, openSlice, type SealedSlice } from '../format/slice.ts';
 import type { Store } from '../stores/store.ts';
 import { archivedTimeline } from './archived-timeline.ts';
 import { readContents } from './contents.ts';
@@ -23,7 +23,7 @@ export interface Archive {
   readonly catalog: StoredCatalog;
 }
 
-/** Reads only names and headers. Throws HISTORY_NO_BASE or ARCHIVE_DAMAGED if nothing can be restored. */
+/** Downloads no base yet. Throws HISTORY_NO_BASE or ARCHIVE_DAMAGED if nothing can be restored. */
 export async function readArchive(store: Store, options: ReadOptions): Promise<Archive> {
   const { identities, workspace } = options;
   const told = new Set<string>();
@@ -31,10 +31,13 @@ export async function readArchive(store: Store, options: ReadOptions): Promise<A
     if (!told.has(reason)) options.onDamage?.(reason);
     told.add(reason);
   };
-  const { catalog, outlines, faults } = await readContents(store, workspace.signal);
+  const downloads = await Downloads.create(store, workspace);
+  const { catalog, outlines, faults } = await readContents(store, workspace.signal, async number =>
+    authenticate(await downloads.slice(number), identities),
+  );
   for (const fault of faults) onDamage(fault);
   const reading = {
-    downloads: await Downloads.create(store, workspace),
+    downloads,
     workspace,
     faults: catalog.ends.at(-1)?.damaged ?? [],
     admit: (end: SliceHeader) => requireKey(catalog, end, identities),
@@ -42,6 +45,17 @@ export async function readArchive(store: Store, options: ReadOptions): Promise<A
     onDamage,
   };
   return { timelines: outlines.map(each => archivedTimeline(each, reading)), catalog };
+}
+
+/** A timeline's last header describes all of it, and only its contents show that it is unaltered. */
+async function authenticate(
+  slice: SealedSlice,
+  identities: readonly Identity[],
+): Promise<SliceHeader> {
+  const { keys } = slice.header;
+  const canOpen = keys.length === 0 || identities.some(each => keys.includes(each.fingerprint));
+  if (canOpen) await openSlice(slice, identities);
+  return slice.header;
 }
 
 /** Anyone who can write to the store can add a timeline that is not encrypted. */

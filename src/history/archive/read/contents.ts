@@ -2,7 +2,13 @@ import pMap from 'p-map';
 import { SyncerError } from '../../../base/errors/errors.ts';
 import { startTask } from '../../../base/tasks.ts';
 import type { Timeline } from '../../replay/timeline.ts';
-import { intactBasesOf, readCatalog, type StoredCatalog, timeLimitOf } from '../catalog.ts';
+import {
+  type HeaderReader,
+  intactBasesOf,
+  readCatalog,
+  type StoredCatalog,
+  timeLimitOf,
+} from '../catalog.ts';
 import { damagedObject, orDamage } from '../format/errors.ts';
 import type { SliceHeader } from '../format/header.ts';
 import { type ArchivedBase, baseName, sliceName } from '../format/names.ts';
@@ -42,9 +48,13 @@ export interface Contents {
 }
 
 /** Throws HISTORY_NO_BASE or ARCHIVE_DAMAGED if nothing can be restored. */
-export async function readContents(store: Store, signal: AbortSignal): Promise<Contents> {
+export async function readContents(
+  store: Store,
+  signal: AbortSignal,
+  readEnd: HeaderReader,
+): Promise<Contents> {
   using _ = startTask('listing the archive');
-  const listed = await readCatalog(store, signal);
+  const listed = await readCatalog(store, signal, readEnd);
   const results = await pMap(
     listed.ends.flatMap(end => intactBasesOf(listed, end)),
     base => readAnnouncement(store, base, signal),
