@@ -1,11 +1,13 @@
 import { existsSync } from 'node:fs';
-import { resolve } from 'node:path';
-import { environmentName, OPTIONS, type OptionName } from './options.ts';
+import { SyncerError } from '../base/errors/errors.ts';
+import { printable } from '../base/util/printable.ts';
 
 /* What the program knows about the packaged units in deploy/systemd. */
 
 export const PACKAGED_CONFIG = '/etc/etcd-syncer/config.yaml';
 export const DROP_IN_FOLDER = '/etc/systemd/system/etcd-syncer.service.d';
+/** systemd allocates it at each start, unless the host has a user of this name. */
+export const SERVICE_USER = 'etcd-syncer';
 export const GATEWAY_CONFIG = '/etc/etcd-syncer/gateway.yaml';
 export const GATEWAY_DROP_IN_FOLDER = '/etc/systemd/system/etcd-syncer-gateway.service.d';
 export const GATEWAY_DATA_DIR = '/var/lib/etcd-syncer-gateway';
@@ -25,14 +27,17 @@ export function startCommand(path: string | undefined): string {
   return isServiceConfig(path) ? '`systemctl enable --now etcd-syncer`' : '`etcd-syncer run`';
 }
 
-/** Returns a drop-in that gives the service, which runs as a dynamic user, a copy of each file. */
-export function credentialsDropIn(files: readonly (readonly [OptionName, string])[]): string {
-  const lines = files.flatMap(([name, path]) => {
-    const { flag } = OPTIONS[name];
-    return [
-      `LoadCredential=init-${flag}:${resolve(path).replaceAll('%', '%%')}`,
-      `Environment=${environmentName(flag)}=/run/credentials/%n/init-${flag}`,
-    ];
-  });
-  return `${['# Written by `etcd-syncer init`.', '[Service]', ...lines].join('\n')}\n`;
+/** Returns the lines that give the service, which runs as a dynamic user, a copy of a file. */
+export function credentialLines(name: string, variable: string, path: string): string[] {
+  return [
+    `LoadCredential=init-${name}:${unitPath(path)}`,
+    `Environment=${variable}=/run/credentials/%n/init-${name}`,
+  ];
+}
+
+/** A line break would start a directive, and a final backslash would swallow the next one. */
+export function unitPath(path: string): string {
+  if (printable(path) === path && !path.includes('\\')) return path.replaceAll('%', '%%');
+  const text = `systemd cannot read the path ${JSON.stringify(path)}: rename the file`;
+  throw new SyncerError('CONFIG_INVALID', text);
 }

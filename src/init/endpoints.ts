@@ -18,6 +18,9 @@ export interface Reach {
   readonly answering?: readonly string[];
 }
 
+/** Stands for an ensemble, or for the standby that an archive does not have. */
+export const NO_MEMBERS: Reach = { members: [] };
+
 /**
  * The address that clients use moves to the standby at a failover. etcd-syncer could then neither
  * watch the old source nor fail back, so the source is named by its members where that works.

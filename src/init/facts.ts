@@ -78,24 +78,49 @@ export interface Host {
   readonly standbyPasswordFile: string;
 }
 
-/** What is known with every source, and all that is known with ZooKeeper. */
-export interface CommonFacts {
+export interface ArchiveFacts {
+  /** True if the store already has an archive of this cluster. */
+  readonly isContinued: boolean;
+  readonly allowsDeletes: boolean;
+  /** Set if `init` has made the key pair. `path` is the private key's file. */
+  readonly newKey: { readonly recipient: string; readonly path: string } | undefined;
+}
+
+/** What is known in every configuration. */
+export interface BaseFacts {
   /** What the operator set. */
   readonly given: Settings;
   /** The same, parsed and with the defaults. */
   readonly config: Config;
-  readonly dest: Destination;
+  /** Absent for an archive without a standby. */
+  readonly dest?: Destination | undefined;
+  readonly archive?: ArchiveFacts | undefined;
   readonly host: Host;
   /** The files for each cluster that has a PKI folder. */
   readonly identities: Readonly<Partial<Record<IdentityName, Identity>>>;
 }
 
-export interface Facts extends CommonFacts {
+/** What is known with every standby, and all that is known with ZooKeeper. */
+export interface CommonFacts extends BaseFacts {
+  readonly dest: Destination;
+}
+
+/** What is known with every etcd source. */
+export interface SourceFacts extends BaseFacts {
   readonly source: Source;
-  /** Why a plan for replica mode has failed its checks. */
-  readonly replicaFailure?: string;
   /** True if a plan with a learner has failed, because the primary accepts no more of them. */
   readonly isLearnerSlotTaken?: boolean;
+}
+
+/** What is known about a pair of etcd clusters. */
+export interface Facts extends SourceFacts {
+  readonly dest: Destination;
+  /** Why a plan for replica mode has failed its checks. */
+  readonly replicaFailure?: string;
+}
+
+export function isPair(facts: SourceFacts): facts is Facts {
+  return facts.dest !== undefined;
 }
 
 /** Related settings, and the reason for them. It may explain why there are none. */

@@ -9,12 +9,12 @@ import {
 import { urlOf } from '../etcd/client/endpoint-url.ts';
 import { addressesOf } from '../replica/adopt/adoption-checks.ts';
 import { isSecure } from './endpoints.ts';
-import type { Cluster, CommonFacts, Facts } from './facts.ts';
+import type { Cluster, CommonFacts, SourceFacts } from './facts.ts';
 import { peerUrlsOf } from './plan.ts';
 
 /* The TCP connections that a configuration needs, one rule per line. */
 
-export function outboundRules(config: Config, facts: Facts | CommonFacts): readonly string[] {
+export function outboundRules(config: Config, facts: SourceFacts | CommonFacts): readonly string[] {
   if (!('source' in facts))
     return [
       outbound('ZooKeeper servers', config.sourceClientEndpoints, config.ensemble),
@@ -22,13 +22,13 @@ export function outboundRules(config: Config, facts: Facts | CommonFacts): reado
     ];
   const hasLearner = config.source === 'raft';
   const sourcePeers = [...config.sourcePeers, ...peerUrlsOf(facts.source)];
-  return [
-    outbound('primary', config.sourceEndpoints, hasLearner ? sourcePeers : []),
-    outbound('standby', config.destEndpoints, hasLearner ? peerUrlsOf(facts.dest) : []),
-  ];
+  const primary = outbound('primary', config.sourceEndpoints, hasLearner ? sourcePeers : []);
+  if (facts.dest === undefined) return [primary];
+  const standbyPeers = hasLearner ? peerUrlsOf(facts.dest) : [];
+  return [primary, outbound('standby', config.destEndpoints, standbyPeers)];
 }
 
-export function inboundRules(config: Config, facts: Facts | CommonFacts): readonly string[] {
+export function inboundRules(config: Config, facts: SourceFacts | CommonFacts): readonly string[] {
   const members = 'source' in facts && config.source === 'raft' ? memberRules(config, facts) : [];
   return [...members, ...(config.ha ? [instanceRule(config)] : [])];
 }
@@ -45,10 +45,11 @@ function ownPeerUrls(config: Config): string[] {
   );
 }
 
-function memberRules(config: Config, { source, dest }: Facts): string[] {
+function memberRules(config: Config, { source, dest }: SourceFacts): string[] {
   const own = addressesOf(ownPeerUrls(config));
   const inbound = (name: string, cluster: Cluster): string =>
     `from the ${name} (${[...new Set(hostsOf(peerUrlsOf(cluster)))].sort().join(', ')}) to ${own}`;
+  if (dest === undefined) return [inbound('primary', source)];
   // After a failback, a mirror's learner is a member of the destination.
   const later = config.mode === 'replica' ? '' : ', for a failback';
   return [inbound('primary', source), inbound('standby', dest) + later];

@@ -2,7 +2,7 @@ import { SyncerError } from '../base/errors/errors.ts';
 import { LOOPBACK } from '../base/util/loopback.ts';
 import type { Config } from '../config/options.ts';
 import { isLoopback, isSecure } from './endpoints.ts';
-import type { Choice, CommonFacts, Host } from './facts.ts';
+import type { Choice, BaseFacts, Host } from './facts.ts';
 
 /* What `init --ha` chooses and explains for the traffic between instances. Pure. */
 
@@ -17,7 +17,7 @@ export function chooseHttpAddress({ ha }: Config, { source, dest }: Host['addres
  * a cluster encrypts its own traffic. The certificates that `init` gets name this host's addresses,
  * and all instances trust their CA. Only an `--instance-url` with `http://` chooses plain text.
  */
-export function chooseInstanceTls({ config, host, identities }: CommonFacts): Choice[] {
+export function chooseInstanceTls({ config, host, identities }: BaseFacts): Choice[] {
   const usesTls = [...config.sourceEndpoints, ...config.destEndpoints].some(isSecure);
   const isDecided = config.instanceUrl !== undefined || config.httpCertFile !== undefined;
   const url = `https://${host.httpListen}`;
@@ -39,13 +39,15 @@ export function chooseInstanceTls({ config, host, identities }: CommonFacts): Ch
   ];
 }
 
-export function otherInstanceSteps({ ha, httpTokenFile }: Config): string[] {
+export function otherInstanceSteps({ ha, httpTokenFile, archiveRecipient }: Config): string[] {
   if (!ha) return [];
+  const key =
+    archiveRecipient.length > 0 ? `, with --archive-recipient=${archiveRecipient.join()}` : '';
   return [
     'Set up a second instance, which a takeover needs (docs/3-operate/maintenance.md). On its host:',
     httpTokenFile === undefined
       ? '  Install HTTP certificates from the same CAs.'
       : `  Copy ${httpTokenFile} there, because all instances need the same token.`,
-    "  Run init there too. Do not copy this configuration file, which has this host's addresses.",
+    `  Run init there too${key}. Do not copy this configuration file, which has this host's addresses.`,
   ];
 }

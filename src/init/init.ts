@@ -16,6 +16,8 @@ import { isServiceConfig } from '../config/systemd.ts';
 import { isWildcard } from '../config/values.ts';
 import { portOf } from '../config/virtual-urls.ts';
 import { DataDir } from '../storage/data-dir/data-dir.ts';
+import { prepareArchive } from './archive.ts';
+import { archiveAccess } from './archive-access.ts';
 import {
   COMMON_NAME,
   credentialsFolder,
@@ -24,8 +26,8 @@ import {
   type Unsigned,
 } from './certificates.ts';
 import { configText } from './config-text.ts';
-import { isSecure, type Reach } from './endpoints.ts';
-import type { CommonFacts, Facts, Host } from './facts.ts';
+import { isSecure, NO_MEMBERS, type Reach } from './endpoints.ts';
+import { type CommonFacts, type Facts, type Host, isPair, type SourceFacts } from './facts.ts';
 import { type GatewaySetup, writeGateway } from './gateway-files.ts';
 import { chooseHttpAddress } from './ha.ts';
 import { addressesToward, findFreePorts } from './host.ts';
@@ -42,7 +44,7 @@ import {
   surveyPrefixes,
   surveySource,
 } from './survey.ts';
-import { NO_MEMBERS, planZooKeeper } from './zookeeper-plan.ts';
+import { planZooKeeper } from './zookeeper-plan.ts';
 
 /** The learner and the default number of virtual members, rounded up. */
 const PEER_PORTS = 20;
@@ -65,13 +67,14 @@ type Fault = Pick<Finding, 'code' | 'text'>;
 export type Outcome =
   | {
       readonly kind: 'written';
-      readonly facts: Facts | CommonFacts;
+      readonly facts: SourceFacts | CommonFacts;
       readonly plan: Plan;
       /** The systemd drop-in, if one was written. */
       readonly dropIn: string | undefined;
-      /** Absent for a ZooKeeper source. */
+      /** Absent for a ZooKeeper source, and without a standby. */
       readonly gateway: GatewaySetup | undefined;
-      readonly kit: Kit;
+      /** Absent without a standby. */
+      readonly kit: Kit | undefined;
     }
   /** The configuration is written only once these are signed. */
   | {
@@ -113,52 +116,71 @@ export async function initialize(options: InitOptions): Promise<Outcome> {
     return await writePlan(options, facts, planZooKeeper(facts), files);
   }
   const source = await surveySource(context);
-  const dest = await surveyDestination(context, source, isNewPair);
-  const host = await surveyHost(out, config, given, source, dest);
+  const hasStandby = config.destEndpoints.length > 0;
+  const dest = hasStandby ? await surveyDestination(context, source, isNewPair) : undefined;
+  const host = await surveyHost(out, config, given, source, dest ?? NO_MEMBERS);
   const surveyed = { given, config, source, dest, host, identities: clients };
   const identities = await withPeerIdentities(options, surveyed, hosts, files);
   const peerRequests = keepRequests(flags, identities, files);
   if (peerRequests !== undefined) return peerRequests;
 
-  const facts = { ...surveyed, identities };
+  const facts = { ...surveyed, identities, archive: await prepareArchive(out, surveyed, files) };
   return await writePlan(options, facts, await findWorkingPlan(facts, options), files);
 }
 
 async function writePlan(
-  { out, flags, environment, validate }: InitOptions,
-  facts: Facts | CommonFacts,
+  options: InitOptions,
+  facts: SourceFacts | CommonFacts,
   chosen: Plan,
   files: NewFiles,
 ): Promise<Outcome> {
+  const { out, environment, validate } = options;
   const all = chosenSettings(chosen);
   writeStandbyPassword(all, facts.host, files);
   const loaded = loadSettings(all, environment);
   validate(loaded);
   if (isUntouchedSample(out)) files.setAside(out);
   files.write(out, configText(chosen.choices));
-  const hasDropIn =
-    isServiceConfig(out) &&
-    shareWithService({ out, dropIn: DROP_IN }, all, Object.values(facts.identities), files);
-  const gateway =
-    'source' in facts
-      ? await writeGateway({ out, settings: all, config: loaded.config, facts, flags }, files)
-      : undefined;
-  const { sourcePeers, standbyPeers } = loaded.config;
-  const peerUrls =
-    'source' in facts
-      ? {
-          source: sourcePeers.length > 0 ? sourcePeers : peerUrlsOf(facts.source),
-          dest: standbyPeers.length > 0 ? standbyPeers : peerUrlsOf(facts.dest),
-        }
-      : undefined;
-  const kit = await writeKit({ out, flags, peerUrls }, files);
+  const dropIn = isServiceConfig(out) ? writeDropIn(options, all, facts, files) : undefined;
+  const forFailover = await writeFailoverFiles(options, facts, all, loaded.config, files);
   files.keep();
-  const dropIn = hasDropIn ? DROP_IN : undefined;
-  return { kind: 'written', facts, plan: chosen, dropIn, gateway, kit };
+  return { kind: 'written', facts, plan: chosen, dropIn, ...forFailover };
+}
+
+/** Returns the drop-in's path, if the unit needs one. */
+function writeDropIn(
+  { out, environment }: InitOptions,
+  settings: Settings,
+  { config: { archive }, identities }: SourceFacts | CommonFacts,
+  files: NewFiles,
+): string | undefined {
+  const access = archive === undefined ? [] : archiveAccess(out, archive, environment, files);
+  const paths = { out, dropIn: DROP_IN };
+  const isNeeded = shareWithService(paths, settings, Object.values(identities), files, access);
+  return isNeeded ? DROP_IN : undefined;
+}
+
+async function writeFailoverFiles(
+  { out, flags }: InitOptions,
+  facts: SourceFacts | CommonFacts,
+  settings: Settings,
+  config: Config,
+  files: NewFiles,
+): Promise<{ gateway: GatewaySetup | undefined; kit: Kit | undefined }> {
+  if (!('source' in facts))
+    return { gateway: undefined, kit: await writeKit({ out, flags }, files) };
+  if (!isPair(facts)) return { gateway: undefined, kit: undefined };
+  const gateway = await writeGateway({ out, settings, config, facts, flags }, files);
+  const { sourcePeers, standbyPeers } = config;
+  const peerUrls = {
+    source: sourcePeers.length > 0 ? sourcePeers : peerUrlsOf(facts.source),
+    dest: standbyPeers.length > 0 ? standbyPeers : peerUrlsOf(facts.dest),
+  };
+  return { gateway, kit: await writeKit({ out, flags, peerUrls }, files) };
 }
 
 /** A fault that both modes have does not count against replica mode. */
-async function findWorkingPlan(facts: Facts, options: InitOptions): Promise<Plan> {
+async function findWorkingPlan(facts: SourceFacts, options: InitOptions): Promise<Plan> {
   const preferred = plan(facts);
   const withoutSlot = { ...facts, isLearnerSlotTaken: true };
   const mayWatch = facts.source.hasStandby && !plan(withoutSlot).hasLearner;
@@ -170,7 +192,7 @@ async function findWorkingPlan(facts: Facts, options: InitOptions): Promise<Plan
 }
 
 /** Returns why the plan for these facts would not work. */
-async function tryPlan(facts: Facts, options: InitOptions): Promise<Fault | undefined> {
+async function tryPlan(facts: SourceFacts, options: InitOptions): Promise<Fault | undefined> {
   try {
     using files = new NewFiles();
     const settings = chosenSettings(plan(facts));
@@ -220,7 +242,7 @@ async function prepareClientIdentities(
 /** This comes second, because only a client can ask for the peer URLs. */
 async function withPeerIdentities(
   { flags, out }: InitOptions,
-  facts: Facts,
+  facts: SourceFacts,
   hosts: readonly string[],
   files: NewFiles,
 ): Promise<Facts['identities']> {
@@ -238,7 +260,7 @@ async function withPeerIdentities(
     ['dest', config.standbyPeers, config.standbyPeerCertFile],
   ] as const) {
     const [client, pki] = [identities[side], pkiOf(side, flags)?.peer];
-    const urls = givenUrls.length > 0 ? givenUrls : peerUrlsOf(facts[side]);
+    const urls = givenUrls.length > 0 ? givenUrls : peerUrlsOf(facts[side] ?? NO_MEMBERS);
     if (!client || !pki || givenCert !== undefined || !urls.some(isSecure)) continue;
     const name = `${side}-peer` as const;
     const peer = await preparePeerIdentity({ ...common, name, pki, client, urls }, files);
@@ -278,8 +300,8 @@ async function certificateHosts(options: InitOptions, given: Settings): Promise<
     ...config.ensemble,
     ...config.sourceClientEndpoints,
   ];
-  const etcdSides = OPTION_PREFIXES.filter(
-    side => side === 'dest' || config.source !== 'zookeeper',
+  const etcdSides = OPTION_PREFIXES.filter(side =>
+    side === 'dest' ? config.destEndpoints.length > 0 : config.source !== 'zookeeper',
   );
   for (const side of etcdSides)
     urls.push(...(await previewPeerUrls(side, options, given)), ...config[`${side}Endpoints`]);

@@ -6,13 +6,14 @@ import {
   lstatSync,
   mkdirSync,
   openSync,
+  readdirSync,
   readFileSync,
   renameSync,
   rmdirSync,
   rmSync,
   writeFileSync,
 } from 'node:fs';
-import { dirname } from 'node:path';
+import { dirname, join } from 'node:path';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { syncDirectorySync } from '../base/util/files.ts';
 
@@ -34,6 +35,15 @@ export class NewFiles {
       this.#create(path, text);
     } catch (error) {
       if (error instanceof SyncerError) throw error;
+      throw fileError(path, error);
+    }
+  }
+
+  /** Accepts a folder that exists. Throws CONFIG_FILE. */
+  makeFolder(path: string): void {
+    try {
+      this.#makeFolder(path);
+    } catch (error) {
       throw fileError(path, error);
     }
   }
@@ -85,12 +95,18 @@ export class NewFiles {
 
   [Symbol.dispose](): void {
     for (const { path, isFolder } of this.#created.toReversed())
-      (isFolder ? rmdirSync : rmSync)(path);
+      (isFolder ? removeEmpty : rmSync)(path);
     for (const { path, backup } of this.#setAside) {
       if (exists(path)) rmSync(backup);
       else renameSync(backup, path);
     }
   }
+}
+
+/** The test of an archive's store leaves empty folders in it. */
+function removeEmpty(folder: string): void {
+  for (const name of readdirSync(folder)) rmdirSync(join(folder, name));
+  rmdirSync(folder);
 }
 
 /** Also true for a dangling symbolic link. Throws CONFIG_FILE if the folder cannot be read. */

@@ -13,8 +13,24 @@ import { requireCompatibleVersions } from '../replica/member-lists/versions.ts';
 import { usualPeerHost } from '../replica/observe/locate-standby.ts';
 import { chooseDestinationLogin, refuseOpenStandby } from './access-plan.ts';
 import { choosePromotion, mirrorCosts } from './applications.ts';
-import { chooseEndpoints, isLoopback, isSecure, MEMBERS_ADDED, type Reach } from './endpoints.ts';
-import type { Choice, Cluster, CommonFacts, Facts } from './facts.ts';
+import { chooseArchive } from './archive-plan.ts';
+import {
+  chooseEndpoints,
+  isLoopback,
+  isSecure,
+  MEMBERS_ADDED,
+  NO_MEMBERS,
+  type Reach,
+} from './endpoints.ts';
+import {
+  type BaseFacts,
+  type Choice,
+  type Cluster,
+  type CommonFacts,
+  type Facts,
+  isPair,
+  type SourceFacts,
+} from './facts.ts';
 import { chooseKeptUsers } from './gateway-plan.ts';
 import { chooseInstanceTls } from './ha.ts';
 import {
@@ -25,7 +41,7 @@ import {
 } from './other-pairs.ts';
 import { missingPki, roleOf, type Settings, SIDE_NAMES } from './request.ts';
 
-/* Decides the configuration from facts about both clusters and this host. It does no I/O. */
+/* Decides the configuration from facts about the clusters and this host. It does no I/O. */
 
 export interface Plan {
   /** The reasons that are printed. The file has all of them. */
@@ -44,7 +60,7 @@ const HISTORY_HOURS = 24;
 const REPLICA_COST =
   'The standby is dedicated, and serves only serializable reads while etcd-syncer or the primary is down.';
 const FILTERED =
-  'A watch in mirror mode, because a learner would also store the keys outside --prefix. For a history, use --source=raft.';
+  'A watch in mirror mode, because a learner would also store the keys outside --prefix.';
 const STAY_UP: Choice = {
   reason: 'Stay up after a promotion, to watch the old primary and for a failback.',
   settings: { afterPromote: true },
@@ -62,7 +78,43 @@ export function withImpliedSource(config: Config, given: Settings): Config {
 }
 
 /** Throws if the clusters cannot be paired as given, or MissingInput. */
-export function plan(facts: Facts): Plan {
+export function plan(facts: SourceFacts): Plan {
+  return isPair(facts) ? planPair(facts) : planArchive(facts);
+}
+
+function planArchive(facts: SourceFacts): Plan {
+  const { given, config, source } = facts;
+  if (source.isStandby) {
+    const text = '--source-endpoints names a standby in replica mode: name its primary instead';
+    throw new SyncerError('CONFIG_INVALID', text);
+  }
+  const obstacle = given.source === undefined ? findLearnerObstacle(facts) : undefined;
+  const hasLearner = config.source === 'raft' && obstacle === undefined;
+  const reason = obstacle
+    ? `A watch instead of a learner, because ${obstacle}.`
+    : `An archive without a standby. It reads the primary ${hasLearner ? 'as a learner' : 'with a watch'}.`;
+  const main = [
+    { reason, settings: { source: hasLearner ? 'raft' : 'watch' } },
+    describeCluster('source', facts, source, NO_MEMBERS),
+    ...chooseArchive(facts),
+  ];
+  const logSize = hasLearner ? chooseLogSize(facts) : [];
+  const choices = [
+    ...main,
+    ...(hasLearner ? chooseLearner(facts, false) : []),
+    chooseHistory(true),
+    ...logSize,
+    ...chooseProcess(facts),
+  ];
+  return {
+    ...summarize([...main, ...logSize]),
+    choices: withGiven(choices, given),
+    hasLearner,
+    isTentative: false,
+  };
+}
+
+function planPair(facts: Facts): Plan {
   const { given, source, dest } = facts;
   refuseWrongPair(facts);
   const [configuration, why] = chooseConfiguration(facts);
@@ -86,6 +138,7 @@ export function plan(facts: Facts): Plan {
     { reason, settings },
     describeCluster('source', facts, source, dest),
     describeCluster('dest', facts, dest, source),
+    ...chooseArchive(facts),
   ];
   const promotion = choosePromotion(facts);
   const logSize = hasLearner ? chooseLogSize(facts) : [];
@@ -104,7 +157,7 @@ export function plan(facts: Facts): Plan {
       ? chooseStandbyPeers(facts)
       : [...chooseDestinationLogin(facts), ...chooseKeptUsers(facts), ...chooseLimits(facts)]),
     ...(hasLearner ? chooseLearner(facts, isReplica) : []),
-    chooseHistory(hasLearner),
+    chooseHistory(hasLearner || facts.archive !== undefined),
     ...logSize,
     chooseChecks(facts, isReplica),
     ...chooseProcess(facts),
@@ -254,12 +307,12 @@ function findLearnerObstacle({
   dest,
   config,
   isLearnerSlotTaken,
-}: Facts): string | undefined {
+}: SourceFacts): string | undefined {
   const manager = source.contents?.manager;
   if (manager !== undefined) return `the primary is managed by ${manager}`;
   // If the standby has keys, the learner may be that of this pair's lost host, and should be removed.
-  if (isLearnerSlotTaken && dest.contents?.hasKeys === false && !source.contents?.isKubernetes)
-    return "another learner occupies the primary's learner slot";
+  const mayWatch = !dest || (dest.contents?.hasKeys === false && !source.contents?.isKubernetes);
+  if (isLearnerSlotTaken && mayWatch) return "another learner occupies the primary's learner slot";
   if (config.sourcePeers.length > 0) return undefined;
   if (peerUrlsOf(source).length === 0) return 'the primary is a proxy, which lists no peer URLs';
   return hasOnlyLocalPeers(source, config.sourceEndpoints)
@@ -304,7 +357,7 @@ function chooseStandbyPeers({ source, dest, config }: Facts): Choice[] {
 
 export function describeCluster(
   side: OptionPrefix,
-  facts: CommonFacts,
+  facts: BaseFacts,
   cluster: Cluster,
   other: Reach,
 ): Choice {
@@ -313,13 +366,13 @@ export function describeCluster(
   const { endpoints, note } = chooseEndpoints(side, named, cluster, other);
   const version = contents === undefined ? '' : `, etcd ${contents.version}`;
   return {
-    reason: `The ${roleOf(side, facts.dest)} is cluster ${clusterId.toString(16)}${version}.${note === undefined ? '' : ` ${note}`}`,
-    isRoutine: facts.dest.promotion === undefined && (note ?? MEMBERS_ADDED) === MEMBERS_ADDED,
+    reason: `The ${roleOf(side, facts.dest ?? {})} is cluster ${clusterId.toString(16)}${version}.${note === undefined ? '' : ` ${note}`}`,
+    isRoutine: facts.dest?.promotion === undefined && (note ?? MEMBERS_ADDED) === MEMBERS_ADDED,
     settings: { [`${side}Endpoints`]: endpoints, ...credentialsOf(side, facts) },
   };
 }
 
-export function credentialsOf(side: OptionPrefix, { given, identities }: CommonFacts): Settings {
+export function credentialsOf(side: OptionPrefix, { given, identities }: BaseFacts): Settings {
   const { ca, cert, key } = identities[side] ?? {};
   return {
     [`${side}Cacert`]: given[`${side}Cacert`] ?? ca,
@@ -350,10 +403,11 @@ export function chooseLimits({ dest, config }: CommonFacts): Choice[] {
   return differing.length === 0 ? [] : [{ reason: "The standby's limits, as measured.", settings }];
 }
 
-function chooseLearner(facts: Facts, isReplica: boolean): Choice[] {
+function chooseLearner(facts: SourceFacts, isReplica: boolean): Choice[] {
   const { config, source, dest, identities } = facts;
   const own = hasPeerTls(source) ? (identities['source-peer'] ?? identities.source) : undefined;
-  const standby = hasPeerTls(dest) ? (identities['dest-peer'] ?? identities.dest) : undefined;
+  const standby =
+    dest && hasPeerTls(dest) ? (identities['dest-peer'] ?? identities.dest) : undefined;
   if (hasPeerTls(source) && !(own ?? config.peerTrustedCaFile ?? config.peerCertFile))
     throw missingPki(
       'source',
@@ -387,17 +441,18 @@ function chooseLearner(facts: Facts, isReplica: boolean): Choice[] {
 }
 
 /** Without files of its own, the standby is taken to share the source's CA. */
-function lacksStandbyCertificate({ config, source, dest, identities }: Facts): boolean {
+function lacksStandbyCertificate({ config, source, dest, identities }: SourceFacts): boolean {
+  if (dest === undefined) return false;
   const sharesCa = hasPeerTls(source) && config.destCacert === config.sourceCacert;
   return hasPeerTls(dest) && !(identities.dest ?? config.standbyPeerTrustedCaFile ?? sharesCa);
 }
 
-function chooseAddress(facts: Facts, isReplica: boolean, scheme: string): Choice {
+function chooseAddress(facts: SourceFacts, isReplica: boolean, scheme: string): Choice {
   const { given, config, host, source, dest } = facts;
   const [advertised] = config.initialAdvertisePeerUrls;
   const listened = given.listenPeerUrls === undefined ? undefined : config.listenPeerUrls[0];
   const port = portOf(listened ?? advertised ?? `:${host.peerPort}`);
-  const size = Math.max(source.members.length, dest.members.length);
+  const size = Math.max(source.members.length, dest?.members.length ?? 0);
   const needsPorts = isReplica && size > DEFAULT_MAX_MEMBERS;
   const common = {
     join: true,
@@ -423,19 +478,20 @@ function chooseAddress(facts: Facts, isReplica: boolean, scheme: string): Choice
   };
 }
 
-function chooseHistory(hasLearner: boolean): Choice {
-  return hasLearner
+function chooseHistory(isKept: boolean): Choice {
+  return isKept
     ? {
         reason: 'Keep a day of writes, so that `undo` can take back a bad one.',
         settings: { historyRetention: `${HISTORY_HOURS}h` },
       }
     : {
-        reason: 'A watch keeps no history, so `undo` reaches back only to the last compaction.',
+        reason:
+          '`undo` reaches back only to the last compaction. With history-retention, a second watch records all keys, which needs the root role.',
         settings: {},
       };
 }
 
-function chooseLogSize({ given, config, source: { writeRate } }: Facts): Choice[] {
+function chooseLogSize({ given, config, source: { writeRate } }: SourceFacts): Choice[] {
   if (writeRate === undefined || given.logMaxSize !== undefined) return [];
   const historyRetention =
     given.historyRetention === undefined ? HISTORY_HOURS * 3_600 : config.historyRetention;
@@ -460,7 +516,7 @@ function chooseChecks({ source, given }: Facts, isReplica: boolean): Choice {
   return { reason, settings: { checkInterval: '24h' } };
 }
 
-export function chooseProcess(facts: CommonFacts): Choice[] {
+export function chooseProcess(facts: BaseFacts): Choice[] {
   const { host, config } = facts;
   const { dataDir, httpListen } = host;
   const reason = config.ha

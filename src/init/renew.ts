@@ -8,6 +8,7 @@ import { type CertificateExpiry, readFileExpiries } from '../base/tls/certificat
 import { type PortFiles, readPkiFolder } from '../base/tls/pki-folder.ts';
 import { privateKeyOf, readPem } from '../base/tls/tls-files.ts';
 import { syncDirectory } from '../base/util/files.ts';
+import { isArchiveOnly } from '../config/configuration.ts';
 import type { Context } from '../config/context.ts';
 import { loadConfig } from '../config/load.ts';
 import { isGatewayFile } from '../config/systemd.ts';
@@ -46,7 +47,7 @@ interface CertificateRenewal {
 }
 
 export interface Renewal extends CertificateRenewal {
-  /** Absent on a gateway's host. */
+  /** Absent on a gateway's host, and without a standby. */
   readonly kit?: Kit;
   readonly hasSetPassword?: boolean;
   readonly gateway?: GatewayRenewal | undefined;
@@ -56,12 +57,13 @@ const SWAPPED = 'check that --source-pki and --dest-pki are as they were for the
 
 /** Without PKI folders, this only updates the emergency kit and the gateway's login, as after a change of password, auth or members. */
 export async function renew(out: string, flags: InitFlags, logger: Logger): Promise<Renewal> {
-  if (isGatewayFile(out) || !exists(out)) return await renewCertificates(out, flags);
+  const config = isGatewayFile(out) || !exists(out) ? undefined : loadConfig({ config: out }, {});
+  if (config === undefined || isArchiveOnly(config)) return await renewCertificates(out, flags);
   const hasPki = OPTION_PREFIXES.some(side => flags[`${side}Pki`] !== undefined);
   const renewal = hasPki
     ? await renewCertificates(out, flags)
     : { renewed: [], unsigned: [], expiries: [] };
-  const context = { config: loadConfig({ config: out }, {}), environment: {}, logger };
+  const context = { config, environment: {}, logger };
   const hasSetPassword = await renewPasswords(context, kitFolderOf(out));
   const peerUrls = await findPeerUrls(context);
   using files = new NewFiles();

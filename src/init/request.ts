@@ -4,6 +4,7 @@ import { inheritCredentials } from '../config/etcdctl.ts';
 import { type GivenFlags, loadSettings, type OptionPrefix } from '../config/load.ts';
 import { type Config, environmentName, type OptionName } from '../config/options.ts';
 import { impliesTls, withScheme } from '../config/schemes.ts';
+import { isBucket } from '../history/archive/stores/open-store.ts';
 import { DataDir } from '../storage/data-dir/data-dir.ts';
 
 export const OPTION_PREFIXES = ['source', 'dest'] as const;
@@ -38,7 +39,8 @@ export interface InitFlags extends GivenFlags {
 export interface Question {
   readonly answers: keyof InitFlags;
   readonly text: string;
-  readonly kind: 'text' | 'endpoints' | 'secret' | 'yes-no';
+  /** A `destination` is like `endpoints`, but a bucket or a folder answers --archive instead. */
+  readonly kind: 'text' | 'endpoints' | 'destination' | 'secret' | 'yes-no';
 }
 
 /** Something that only the operator knows. The message names the flag, for use without a terminal. */
@@ -77,6 +79,9 @@ export interface Given {
   readonly passwords: Readonly<Partial<Record<OptionPrefix, string>>>;
 }
 
+/** The address belongs in the gateway's file, and the private key on another host. */
+const NOT_FOR_THE_SERVICE: readonly OptionName[] = ['config', 'metricsAddr', 'archiveIdentity'];
+
 /** Collects the flags, etcd-syncer's variables and, for an etcd source, etcdctl's. Throws MissingInput. */
 export function readGiven(flags: InitFlags, environment: NodeJS.ProcessEnv): Given {
   refuseEmptyPrefix(flags.prefix, 'prefix');
@@ -84,14 +89,18 @@ export function readGiven(flags: InitFlags, environment: NodeJS.ProcessEnv): Giv
   const settings: Partial<Record<OptionName, string | readonly string[] | boolean>> = {};
   const loaded = loadSettings(withEtcdctl(flags, environment), environment);
   for (const { name, option, origin, given, value } of loaded.settings) {
-    // The last belongs in the gateway's file.
-    if (origin === 'default' || name === 'config' || name === 'metricsAddr') continue;
+    if (origin === 'default' || NOT_FOR_THE_SERVICE.includes(name)) continue;
     if (value instanceof DataDir) settings[name] = resolve(value.path);
     else if (option.placeholder === '<file>') settings[name] = resolve(String(value));
     else settings[name] = option.kind === 'text' ? String(given) : (value as string[] | boolean);
   }
+  Object.assign(settings, readArchive(loaded.config, environment));
   const passwords: Partial<Record<OptionPrefix, string>> = {};
-  for (const side of OPTION_PREFIXES) {
+  const wantsStandby =
+    settings.archive === undefined ||
+    flags.destPki !== undefined ||
+    Object.keys(settings).some(name => /^(mode$|dest|standby)/.test(name));
+  for (const side of wantsStandby ? OPTION_PREFIXES : (['source'] as const)) {
     const usesTls = flags[`${side}Pki`] !== undefined || impliesTls(loaded.config, side);
     Object.assign(settings, readEndpoints(side, loaded.config, usesTls));
     const login = loaded.config[`${side}User`];
@@ -105,6 +114,14 @@ export function readGiven(flags: InitFlags, environment: NodeJS.ProcessEnv): Giv
     passwords[side] = password;
   }
   return { settings, passwords };
+}
+
+/** The service has another working directory, and other variables. */
+function readArchive({ archive, archiveEndpoint }: Config, variables: NodeJS.ProcessEnv): Settings {
+  if (archive === undefined) return {};
+  if (!isBucket(archive)) return { archive: resolve(archive) };
+  const endpoint = archiveEndpoint || variables.AWS_ENDPOINT_URL_S3 || variables.AWS_ENDPOINT_URL;
+  return { archive, ...(endpoint && { archiveEndpoint: endpoint }) };
 }
 
 /** Other commands read an empty flag as clearing the file's list. Here it is likely an unset variable. */
@@ -124,7 +141,8 @@ function refuseEmptyPrefix(given: unknown, flag: 'prefix' | 'exclude-prefix'): v
 function readEndpoints(side: OptionPrefix, config: Config, usesTls: boolean): Settings {
   if (side === 'source' && config.source === 'zookeeper') return readEnsemble(config, usesTls);
   const endpoints = config[`${side}Endpoints`];
-  if (endpoints.length === 0) throw missingEndpoints(side);
+  const mayArchive = side === 'dest' && config.source !== 'zookeeper' && !config.archive;
+  if (endpoints.length === 0) throw mayArchive ? missingDestination() : missingEndpoints(side);
   return { [`${side}Endpoints`]: endpoints.map(endpoint => withScheme(endpoint, usesTls)) };
 }
 
@@ -156,6 +174,16 @@ function missingEndpoints(side: OptionPrefix): MissingInput {
     answers: `${side}Endpoints`,
     text: `Client URL of ${cluster}:`,
     kind: 'endpoints',
+  });
+}
+
+function missingDestination(): MissingInput {
+  const advice =
+    'set --dest-endpoints to a client URL of the standby, or --archive to s3://BUCKET/PREFIX or a folder';
+  return new MissingInput('neither a standby nor an archive is known', advice, {
+    answers: 'destEndpoints',
+    text: "Client URL of the standby, or the archive's s3://BUCKET/PREFIX or /FOLDER:",
+    kind: 'destination',
   });
 }
 

@@ -1,10 +1,8 @@
 import { chmodSync, statSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { SyncerError } from '../base/errors/errors.ts';
+import { dirname, join, resolve } from 'node:path';
 import { isWorldReadable } from '../base/secret-file.ts';
-import { printable } from '../base/util/printable.ts';
-import { OPTIONS, type OptionName } from '../config/options.ts';
-import { credentialsDropIn, DROP_IN_FOLDER, GATEWAY_DROP_IN_FOLDER } from '../config/systemd.ts';
+import { environmentName, OPTIONS, type OptionName } from '../config/options.ts';
+import { credentialLines, DROP_IN_FOLDER, GATEWAY_DROP_IN_FOLDER } from '../config/systemd.ts';
 import type { Identity } from './certificates.ts';
 import { exists, type NewFiles, refuseExisting } from './new-files.ts';
 import type { Settings } from './request.ts';
@@ -13,18 +11,21 @@ export const DROP_IN: string = join(DROP_IN_FOLDER, 'init.conf');
 export const GATEWAY_DROP_IN: string = join(GATEWAY_DROP_IN_FOLDER, 'init.conf');
 
 /** The unit's ProtectHome and PrivateTmp hide these folders. */
-const HIDDEN = /^\/(home|root|run\/user|tmp|var\/tmp)\//;
+export const HIDDEN: RegExp = /^\/(home|root|run\/user|tmp|var\/tmp)\//;
 
 /**
  * Lets a unit's dynamic user read what the configuration names. The configuration and init's
  * certificates hold no secret and become public, so that a renewal needs no restart. Every other
  * file is passed as a systemd credential. Returns true if that needed a drop-in.
+ *
+ * @param otherLines further lines for the drop-in
  */
 export function shareWithService(
   { out, dropIn }: { readonly out: string; readonly dropIn: string },
   settings: Settings,
   identities: readonly Identity[],
   files: NewFiles,
+  otherLines: readonly string[] = [],
 ): boolean {
   const own = identities.filter(({ request }) => request !== undefined);
   const publicFiles = [out, ...own.flatMap(({ ca, cert }) => [ca, cert])];
@@ -35,14 +36,16 @@ export function shareWithService(
   }
   const credentials = filesIn(settings).flatMap(([name, path]) => {
     const isReadable = publicFiles.includes(path) || (isWorldReadable(path) && !HIDDEN.test(path));
-    return isReadable ? [] : [[name, requireOneLine(path)] as const];
+    const { flag } = OPTIONS[name];
+    return isReadable ? [] : credentialLines(flag, environmentName(flag), resolve(path));
   });
-  if (credentials.length === 0) {
+  const lines = [...credentials, ...otherLines];
+  if (lines.length === 0) {
     // An earlier configuration's drop-in would keep the service from starting once its files are gone.
     refuseExisting(dropIn);
     return false;
   }
-  files.write(dropIn, credentialsDropIn(credentials));
+  files.write(dropIn, `# Written by \`etcd-syncer init\`.\n[Service]\n${lines.join('\n')}\n`);
   addMode(dropIn, 0o044);
   addMode(dirname(dropIn), 0o055);
   return true;
@@ -58,11 +61,4 @@ export function filesIn(settings: Settings): (readonly [OptionName, string])[] {
 
 function addMode(path: string, bits: number): void {
   chmodSync(path, statSync(path).mode | bits);
-}
-
-/** A line break would start a directive, and a final backslash would swallow the next one. */
-function requireOneLine(path: string): string {
-  if (printable(path) === path && !path.includes('\\')) return path;
-  const text = `systemd cannot read the path ${JSON.stringify(path)}: rename the file`;
-  throw new SyncerError('CONFIG_INVALID', text);
 }

@@ -1,7 +1,7 @@
 import { SyncerError } from '../base/errors/errors.ts';
 import { shellQuote } from '../base/util/shell-quote.ts';
 import type { Config } from '../config/options.ts';
-import type { Reach } from './endpoints.ts';
+import { NO_MEMBERS } from './endpoints.ts';
 import type { Choice, CommonFacts } from './facts.ts';
 import { chooseCheckpointPrefix, describeDestinationPair } from './other-pairs.ts';
 import {
@@ -19,9 +19,6 @@ import {
  * Decides the configuration for a ZooKeeper source. It does no I/O. ZooKeeper's clients hold no etcd
  * revisions and renew no etcd leases, so neither the standby's revision nor a promotion needs preparing.
  */
-
-/** An ensemble has no etcd members. */
-export const NO_MEMBERS: Reach = { members: [] };
 
 /** Throws if the standby cannot take the ensemble's nodes. */
 export function planZooKeeper(facts: CommonFacts): Plan {

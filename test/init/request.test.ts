@@ -113,6 +113,14 @@ describe('missing input', () => {
   });
 
   test.each([
+    ['s3://backups/prod', 's3://backups/prod'],
+    ['./my archive', resolve('my archive')],
+  ])('may be an archive instead of a standby: %s', async (typed, archive) => {
+    const { settings } = await converse({}, ['a\r', `${typed}\r`]).result;
+    expect(settings).toEqual({ sourceEndpoints: ENDPOINTS.sourceEndpoints, archive });
+  });
+
+  test.each([
     ['10.0.0.1', ['http://10.0.0.1:2379']],
     ['http://a/, c:4001', ['http://a:2379', 'http://c:4001']],
     ['fd00::1 [fd00::2]', ['http://[fd00::1]:2379', 'http://[fd00::2]:2379']],

@@ -143,13 +143,15 @@ export async function replaceFile(path: string, contents: string | Uint8Array): 
  * When run as root, changes the owner of everything in a directory to the directory's owner.
  * Otherwise the service could not read files left there by a manually run command. Failures, as in
  * some containers, are ignored.
+ *
+ * @param names limits the change to these paths, which are relative to the directory
  */
-export async function restoreOwnership(dir: string): Promise<void> {
+export async function restoreOwnership(dir: string, names?: readonly string[]): Promise<void> {
   if (process.getuid?.() !== 0) return;
   try {
     const { uid, gid } = await stat(dir);
     if (uid === 0) return;
-    for (const name of await readdir(dir, { recursive: true }))
+    for (const name of names ?? (await readdir(dir, { recursive: true })))
       await lchown(join(dir, name), uid, gid);
   } catch {
     // The next process to start reports the file that it cannot access.

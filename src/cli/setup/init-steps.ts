@@ -31,7 +31,7 @@ export function numbered(steps: readonly Step[]): Line[] {
 export function startSteps(
   findings: readonly Finding[],
   { mode, dataDir }: Config,
-  { clusterId, contents, promotion }: Destination,
+  dest: Destination | undefined,
   out: string,
 ): Step[] {
   const errors = findings.filter(({ state }) => state === 'error');
@@ -53,12 +53,12 @@ export function startSteps(
       ],
       start,
     ];
-  const canAdopt = 'adopt' in modeOf({ mode }).commands;
-  if (canAdopt && contents?.wasWritten === true && promotion === undefined)
+  const isUsed = dest?.contents?.wasWritten === true && dest.promotion === undefined;
+  if (isUsed && 'adopt' in modeOf({ mode }).commands)
     return [
       [
         "Stop the standby's clients, and replace its data. This saves it, and asks first:",
-        command(`adopt --overwrite=${clusterId.toString(16)} --force`),
+        command(`adopt --overwrite=${dest.clusterId.toString(16)} --force`),
       ],
       start,
     ];

@@ -12,7 +12,7 @@ import { PACKAGED_CONFIG } from '../../config/systemd.ts';
 import { path } from '../../config/values.ts';
 import { configWarnings } from '../../config/warnings.ts';
 import { needsHighRevision } from '../../init/applications.ts';
-import type { Facts } from '../../init/facts.ts';
+import { type Facts, isPair } from '../../init/facts.ts';
 import { inboundRules, outboundRules } from '../../init/firewall.ts';
 import { otherInstanceSteps } from '../../init/ha.ts';
 import type { Outcome } from '../../init/init.ts';
@@ -21,7 +21,7 @@ import type { InitFlags } from '../../init/request.ts';
 import { isFault, isShownByInit } from '../../init/shown-findings.ts';
 import { migrationSteps } from '../../init/zookeeper-plan.ts';
 import { liftCommandsOf } from '../maintain/lift.ts';
-import { commandInAnyMode, modeOf } from '../modes.ts';
+import { commandInAnyMode, serviceOf } from '../modes.ts';
 import { addOptions } from '../options/command-options.ts';
 import { completeConfig } from '../options/load-config.ts';
 import { findConfigFile, LOCAL_CONFIG } from '../pair/find/candidates.ts';
@@ -29,6 +29,7 @@ import { commandContext, preferPlainLog, stderrLogger } from '../terminal/comman
 import { detail, type Line, mapLines, printGeneral } from '../terminal/print.ts';
 import { completeCommandsWith, withManualPaths } from '../terminal/runnable.ts';
 import { addVerbose, details, isVerbose } from '../terminal/verbose.ts';
+import { folderStep, keySteps, LAST_ARCHIVE_STEP } from './init-archive.ts';
 import {
   describeIdentities,
   describePeerIdentities,
@@ -51,6 +52,7 @@ const EXIT_NOT_READY = 3;
 const EXAMPLES = `
 Examples:
   etcd-syncer init --source-endpoints=http://10.0.0.1:2379 --dest-endpoints=http://10.1.0.1:2379
+  etcd-syncer init --source-endpoints=http://10.0.0.1:2379 --archive=s3://backups/prod
   etcd-syncer init --source-endpoints=https://10.0.0.1:2379 --source-pki=primary/etcd \\
     --dest-endpoints=https://10.1.0.1:2379 --dest-pki=standby/etcd --issue-certificates
   etcd-syncer init --source=zookeeper --source-endpoints=zk1:2888,zk2:2888,zk3:2888 \\
@@ -59,8 +61,9 @@ Examples:
 
 Run it on etcd-syncer's host. It changes neither cluster, and overwrites no file of yours. It chooses
 --source, --mode and the options of a promotion, unless they are given. Any option of \`run\` is
-copied to the file, and so are the ETCDCTL_* variables, for a primary that is etcd. It also writes a
-gateway's files, and an emergency kit with which another host can fail over.
+copied to the file, and so are the ETCDCTL_* variables, for a primary that is etcd. For a standby, it
+also writes a gateway's files, and an emergency kit with which another host can fail over. For an
+archive, it tests the store, and makes a key pair unless --archive-recipient is given.
 
 Exit code 0: ready to run; 2: a flag is missing or wrong; 3: not ready, as the output explains.`;
 
@@ -78,7 +81,7 @@ export function initCommand(parent: Command): void {
     addOptions(command, 'run'),
     "the clusters' IDs, the certificates, all firewall rules, and the disk space needed",
   )
-    .description('look at both clusters, and write a configuration file for them')
+    .description('write a configuration file for a standby, an archive or both')
     .option('--out <file>', `the file to write (default: ${LOCAL_CONFIG})`, parsePath)
     .option(
       '--source-pki <dir>',
@@ -118,7 +121,7 @@ function parsePath(text: string): string {
 
 function validate(loaded: LoadedConfig): void {
   refuseUnsafeOptions(loaded);
-  modeOf(loaded.config).validateOptions(loaded.config);
+  serviceOf(loaded.config).validateOptions(loaded.config);
 }
 
 async function findFault(config: Config): Promise<Finding | undefined> {
@@ -174,7 +177,7 @@ async function checkAndReport(
   const loaded = loadSettings({ config: out, logLevel: 'error' }, process.env);
   const config = await completeConfig(loaded.config);
   const findings: Finding[] = [];
-  const isPromoted = facts.dest.promotion !== undefined;
+  const isPromoted = facts.dest?.promotion !== undefined;
   const onFinding = (finding: Finding): void => {
     if (isPromoted && LEFT_TO_FAILBACK.has(finding.code)) return;
     findings.push(finding);
@@ -198,8 +201,10 @@ async function checkAndReport(
     'Next:',
     ...numbered([
       rules.length === 0 ? [] : ['Allow these TCP connections:', ...rules.map(rule => `  ${rule}`)],
-      isEtcd && needsLift ? await revisionSteps(context, facts, out) : [],
+      isEtcd && isPair(facts) && needsLift ? await revisionSteps(context, facts, out) : [],
+      folderStep(config, out),
       ...startSteps(findings, config, facts.dest, out),
+      ...keySteps(facts.archive, config, out),
       ...laterSteps(outcome, config, out),
     ]),
   ]);
@@ -218,9 +223,10 @@ function laterSteps(
   config: Config,
   out: string,
 ): Step[] {
+  if (kit === undefined) return [LAST_ARCHIVE_STEP];
   const instances = otherInstanceSteps(config);
   if (gateway === undefined) return [instances, kitStep(kit), ...migrationSteps(config, out)];
-  if (facts.dest.promotion === undefined)
+  if (facts.dest?.promotion === undefined)
     return [instances, ...gatewaySteps(gateway, config), kitStep(kit), LAST_STEP];
   const login = gateway.kind === 'written' ? loginSteps(gateway, config) : [];
   return [failbackStep(facts.dest.promotion, out), instances, ...login, kitStep(kit)];

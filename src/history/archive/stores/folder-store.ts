@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { copyFile, type FileHandle, link, open, readdir, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { errorText, SyncerError, systemCode } from '../../../base/errors/errors.ts';
-import { makeDirectory, syncDirectory } from '../../../base/util/files.ts';
+import { makeDirectory, restoreOwnership, syncDirectory } from '../../../base/util/files.ts';
 import { unlessMissing } from '../../../base/util/unless-missing.ts';
 import type { Body, ListRange, Store, StoredObject } from './store.ts';
 
@@ -69,6 +69,8 @@ export class FolderStore implements Store {
         if (!Buffer.isBuffer(body)) await this.#removeAbandoned();
         await writeDurably(partial, body);
         await link(partial, path);
+        // The service must be able to read what a command of root's has added.
+        await restoreOwnership(this.url, [PARTIAL_FOLDER, ...withParents(name)]);
         return 'created';
       } catch (error) {
         if (systemCode(error) === 'EEXIST') return 'exists';
@@ -143,6 +145,10 @@ export class FolderStore implements Store {
     if (signal.aborted) return signal.reason;
     return new SyncerError('ARCHIVE_STORE', `${this.url}: ${errorText(cause)}`, {}, { cause });
   }
+}
+
+function withParents(name: string): string[] {
+  return name === '.' ? [] : [...withParents(dirname(name)), name];
 }
 
 async function writeDurably(path: string, body: Body): Promise<void> {

@@ -8,9 +8,13 @@ export interface StoreOptions {
   readonly endpoint?: string | undefined;
 }
 
+export function isBucket(url: string): boolean {
+  return url.startsWith('s3://');
+}
+
 /** Sends no request. The AWS SDK is loaded only for a bucket. */
 export async function openStore({ url, endpoint }: StoreOptions): Promise<Store> {
-  if (!url.startsWith('s3://')) return new FolderStore(url);
+  if (!isBucket(url)) return new FolderStore(url);
   const { S3Store } = await import('./s3-store.ts');
   return new S3Store(url, endpoint);
 }
