@@ -8,6 +8,7 @@ describe('historyRetention', { tags: ['helm'] }, () => {
     ['plain', {}, 86_400, '1536Mi'],
     ['plain', { historyRetention: null }, 86_400, '1536Mi'],
     ['watch', {}, 0, '1024Mi'],
+    ['watch', { historyRetention: '1h' }, 3_600, '1536Mi'],
     ['plain', { historyRetention: '0' }, 0, '1024Mi'],
     ['plain', { historyRetention: 0 }, 0, '1024Mi'],
     ['plain', { config: { 'history-retention': '1h30m' } }, 5_400, '1536Mi'],
@@ -20,9 +21,9 @@ describe('historyRetention', { tags: ['helm'] }, () => {
     expect(pod.variables.NODE_OPTIONS).toBe('--max-old-space-size=640');
   });
 
-  test.each(['watch', 'zookeeperQuorum'] as const)('is refused with %s', kind => {
-    expect(() => render({ ...CLUSTERS[kind].values, historyRetention: '24h' })).toThrow(
-      'historyRetention needs sourceKind: raft',
+  test('is refused with ZooKeeper', () => {
+    expect(() => render({ ...CLUSTERS.zookeeperQuorum.values, historyRetention: '24h' })).toThrow(
+      'need an etcd source',
     );
   });
 

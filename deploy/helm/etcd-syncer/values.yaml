@@ -1,9 +1,10 @@
-# A new installation needs `mode`, `source` and `destination`, and either `networkPolicy.members` or `tls.peer`.
+# A new installation needs `source`, then `mode` and `destination` for a standby or `archive` for an archive, and either
+# `networkPolicy.members` or `tls.peer`.
 # See docs/2-set-up/helm.md for an example, and docs/1-learn/concepts.md#choose-a-mode for the sources and modes.
 
 # How the source is read: raft, watch or zookeeper. Defaults to raft.
 sourceKind: ''
-# How the standby is written: replica or mirror. A new installation with the raft source must set it.
+# How the standby is written: replica or mirror. A new standby with the raft source must set it.
 # Otherwise it defaults to mirror.
 mode: ''
 
@@ -48,8 +49,24 @@ switchover:
     enabled: false
     annotations: {}
 
-# Raft source: how long each pod keeps the source's writes for `history`, `undo` and `restore`. See docs/4-recover/undo.md.
-# Defaults to 24h, and 0 keeps none.
+# A continuous archive of the source, with or without a standby. See docs/2-set-up/archive.md. Its other options, such as
+# `archive-retention`, go under `config`.
+archive:
+  # s3://BUCKET/PREFIX.
+  url: ''
+  # The store's address, unless it is Amazon's.
+  endpoint: ''
+  # Public keys from `age-keygen`. Keep the private keys outside this Kubernetes cluster.
+  recipients: []
+  # Name of a Secret whose keys become variables: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_REGION.
+  credentialsSecret: ''
+  # For a role instead of that Secret, such as `eks.amazonaws.com/role-arn: arn:aws:iam::123456789012:role/etcd-archive`.
+  serviceAccountAnnotations: {}
+  # Instead of `url`: an existing PersistentVolumeClaim, which becomes the archive's folder. Several pods need ReadWriteMany.
+  volumeClaim: ''
+
+# How long each pod keeps an etcd source's writes for `history`, `undo` and `restore`. See docs/4-recover/undo.md.
+# Defaults to 24h with the raft source or an archive. 0 keeps none.
 # A history adds 512 MiB to the memory limit, for the process that makes bases and for one such command. It may use another two
 # fifths of `storageGiB` plus four snapshots, and the commands put their temporary files on that volume too.
 historyRetention: ''
@@ -67,8 +84,8 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# The number of pods. One is active, and another takes over if it fails. Must be at most 1 if ZooKeeper is read through its
-# client ports. With a manual standby, choose it before you create the standby, which stores each pod's address.
+# The number of pods. One is active, and another takes over if it fails. Must be at most 1 without a standby, or if ZooKeeper
+# is read through its client ports. With a manual standby, choose it before you create the standby, which stores each pod's address.
 replicas: 1
 
 # Stops replication, but keeps the pods with their volumes and addresses. Use it to `kubectl exec` the commands that need a
@@ -168,7 +185,7 @@ networkPolicy:
     - namespaceSelector:
         matchLabels:
           kubernetes.io/metadata.name: monitoring
-  # Allowed egress ports: the client and peer ports of both clusters. Those of the endpoints and `standby.peers` are added.
+  # Allowed egress ports: the client and peer ports of both clusters. Those of the endpoints, `standby.peers` and the archive are added.
   etcdPorts: [2379, 2380]
 
 monitoring:

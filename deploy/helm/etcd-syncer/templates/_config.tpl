@@ -2,7 +2,7 @@
 The program's configuration, and what the other templates derive from it.
 
 `helm upgrade --reuse-values` does not add the defaults of a newer chart. So sourceKind, mode, zookeeper, standby, switchover, tls.standbyPeer,
-maintenance, historyRetention, gateway, and networkPolicy's enabled, standbyMembers and gatewayClients may be missing, and every template has to allow for that.
+maintenance, archive, historyRetention, gateway, and networkPolicy's enabled, standbyMembers and gatewayClients may be missing, and every template has to allow for that.
 */}}
 
 {{- define "sourceKind" -}}
@@ -33,6 +33,16 @@ How the standby gets its virtual members. Empty in mirror mode.
 {{/* Not empty if a manual standby is led with ha. For use by "options", which cannot depend on "deployment". */}}
 {{- define "wantsHa" -}}
 {{ if or (gt (int .Values.replicas) 1) (include "isTrue" (.Values.config).ha | eq "true") }}true{{ end }}
+{{- end }}
+
+{{/* The archive's bucket or folder. Empty without an archive. */}}
+{{- define "archive" -}}
+{{ (.Values.config).archive | default (.Values.archive).url | default (ternary "" "/archive" (empty (.Values.archive).volumeClaim)) }}
+{{- end }}
+
+{{/* Empty for an archive alone. Other values that lack a destination are refused. */}}
+{{- define "hasStandby" -}}
+{{ if or (not (include "archive" .)) .Values.mode .Values.destination (get (.Values.config | default dict) "dest-endpoints") }}true{{ end }}
 {{- end }}
 
 {{/* The options that the chart sets, by flag. Each is set only where it has an effect. */}}
@@ -71,16 +81,25 @@ http-server-ca-file: /tls/peer/ca.crt
 {{- if ne $kind "zookeeper" }}
 log-max-size: {{ div (mul .Values.storageGiB 1024 2) 5 }}MiB
 {{- end }}
+{{- with include "archive" . }}
+archive: {{ quote . }}
+{{- end }}
+{{- with (.Values.archive).endpoint }}
+archive-endpoint: {{ quote . }}
+{{- end }}
+{{- with (.Values.archive).recipients }}
+archive-recipient: {{ toJson . }}
+{{- end }}
 {{- /* 0 turns the history off, so only an empty or missing value gets the default. */}}
 {{- $hasRetention := not (has (toString .Values.historyRetention) (list "" "<nil>")) }}
-{{- with ternary .Values.historyRetention (ternary "24h" "" (eq $kind "raft")) $hasRetention }}
+{{- with ternary .Values.historyRetention (ternary "24h" "" (or (eq $kind "raft") (ne (include "archive" .) ""))) $hasRetention }}
 history-retention: {{ quote . }}
 {{- end }}
 {{- if eq (include "mode" .) "replica" }}
 {{- if ternary (get $given "dest-endpoints") .Values.destination (hasKey $given "dest-endpoints") }}
 check-interval: 24h
 {{- end }}
-{{- else }}
+{{- else if include "hasStandby" . }}
 {{- if ne $kind "zookeeper" }}
 check-interval: 6h
 {{- end }}
@@ -99,8 +118,10 @@ peer-cert-file: /tls/peer/tls.crt
 peer-key-file: /tls/peer/tls.key
 {{- end }}
 {{- end }}
+{{- if include "hasStandby" . }}
 # Kubernetes restarts a pod whatever its exit code. After a promotion, the pod stays up to watch the old source.
 after-promote: true
+{{- end }}
 {{- if eq (include "mode" .) "replica" }}
 mode: replica
 {{- with include "standbyPeers" . | fromJsonArray }}
@@ -116,7 +137,7 @@ standby-peer-key-file: /tls/standby-peer/tls.key
 {{- $endpoints := ternary (get $given "source-endpoints") .Values.source (hasKey $given "source-endpoints") }}
 {{- if eq (include "standbyKind" .) "manual" }}
 {{ include "manualStandbyOptions" . }}
-{{- else if or (ne $kind "zookeeper") $endpoints }}
+{{- else if and (include "hasStandby" .) (or (ne $kind "zookeeper") $endpoints) }}
 # Enabled even for one pod, so that more can be added at any time.
 ha: true
 {{- end }}
@@ -165,6 +186,8 @@ on ports, Services and notes as the chart's own value for it.
 {{- $isAdopted := eq (include "standbyKind" .) "adopted" }}
 {{- $isManual := eq (include "standbyKind" .) "manual" }}
 sourceKind: {{ $kind }}
+hasStandby: {{ ne (include "hasStandby" .) "" }}
+hasBucket: {{ hasPrefix "s3://" (include "archive" .) }}
 isReplicaMode: {{ or $isAdopted $isManual }}
 hasAdoptedStandby: {{ $isAdopted }}
 hasManualStandby: {{ $isManual }}

@@ -3,7 +3,7 @@
 {{- $given := .Values.config | default dict }}
 {{- $hasLearner := eq (include "sourceKind" .) "raft" }}
 
-{{- if and $hasLearner (not .Values.mode) }}
+{{- if and $hasLearner (include "hasStandby" .) (not .Values.mode) }}
 {{- fail "mode is required: set it to replica, unless the standby is managed, holds other data or gets only some keys (docs/1-learn/concepts.md#choose-a-mode). A release that already runs without it is a mirror" }}
 {{- end }}
 

@@ -19,6 +19,12 @@
 {{- $ports = concat $ports $deployment.switchoverPorts }}
 {{- end }}
 {{- end }}
+{{- if $deployment.hasBucket }}
+{{- $store := get (include "config" $ | fromYaml) "archive-endpoint" | default "https://s3" }}
+{{- $ports = concat $ports (include "portsOf" (dict "addresses" $store "default" 80) | fromJsonArray) }}
+{{- /* A role's credentials come from the cloud's token service, or from an agent on the node. */}}
+{{- if not ($.Values.archive).credentialsSecret }}{{ $ports = concat $ports (list 80 443) }}{{ end }}
+{{- end }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -6,6 +6,9 @@ kind: ServiceAccount
 metadata:
   name: {{ $name }}
   labels: {{- include "labels" . | nindent 4 }}
+  {{- with (.Values.archive).serviceAccountAnnotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 # etcd-syncer does not use the Kubernetes API.
 automountServiceAccountToken: false
 ---

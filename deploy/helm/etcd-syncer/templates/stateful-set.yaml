@@ -91,6 +91,11 @@ spec:
             {{- with .Values.passwordsSecret }}
             {{- include "passwordVariables" . | trim | nindent 12 }}
             {{- end }}
+          {{- with (.Values.archive).credentialsSecret }}
+          envFrom:
+            - secretRef:
+                name: {{ . }}
+          {{- end }}
           ports:
             {{- if $deployment.hasLearner }}
             - name: peer
@@ -152,6 +157,10 @@ spec:
             - name: operator
               mountPath: /operator
               readOnly: true
+            {{- if (.Values.archive).volumeClaim }}
+            - name: archive
+              mountPath: /archive
+            {{- end }}
             {{- range $side := $sides }}
             {{- if include "secretOf" (dict "root" $ "side" $side) }}
             - name: tls-{{ kebabcase $side }}
@@ -172,6 +181,11 @@ spec:
           secret:
             secretName: {{ .Values.tokenSecret | default (printf "%s-operator" $name) }}
             defaultMode: 0440
+        {{- with (.Values.archive).volumeClaim }}
+        - name: archive
+          persistentVolumeClaim:
+            claimName: {{ . }}
+        {{- end }}
         {{- range $side := $sides }}
         {{- with include "secretOf" (dict "root" $ "side" $side) }}
         # Renewed certificates are reloaded without a restart.

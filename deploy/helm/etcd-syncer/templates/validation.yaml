@@ -28,8 +28,29 @@
 {{- fail "source is required: set it to the client URLs of the source cluster" }}
 {{- end }}
 
-{{- if and $deployment.keepsHistory (not $deployment.hasLearner) }}
-{{- fail (printf "historyRetention needs sourceKind: raft, not %s, because the history consists of the source's raft log" $deployment.sourceKind) }}
+{{- if and (or $deployment.keepsHistory $config.archive) (eq $deployment.sourceKind "zookeeper") }}
+{{- fail "historyRetention and archive need an etcd source, not sourceKind: zookeeper" }}
+{{- end }}
+
+{{- $archive := .Values.archive | default dict }}
+{{- if $config.archive }}
+{{- if not (or (get $config "archive-recipient") (include "isTrue" (get $config "archive-unencrypted") | eq "true")) }}
+{{- fail "archive.recipients is required: list the public key that `age-keygen` prints, or set config.archive-unencrypted" }}
+{{- end }}
+{{- if ne $config.archive (ternary $config.archive "/archive" (empty $archive.volumeClaim)) }}
+{{- fail "archive.volumeClaim replaces archive.url and config.archive: set only one of them" }}
+{{- end }}
+{{- if not (or $deployment.hasBucket $archive.volumeClaim) }}
+{{- fail "config.archive names a folder, which would be lost with the pod's volume: set archive.volumeClaim instead" }}
+{{- end }}
+{{- if not $deployment.keepsHistory }}
+{{- fail "an archive uploads the local history, so historyRetention cannot be 0" }}
+{{- end }}
+{{- else if compact (values $archive) }}
+{{- fail "archive.url or archive.volumeClaim is required with the other values under archive" }}
+{{- end }}
+{{- if and (not $deployment.hasStandby) (or $deployment.isHa (gt (int .Values.replicas) 1) (include "hasGateway" .)) }}
+{{- fail "several pods (ha) and gateways need a standby: set mode and destination, or run one pod without them" }}
 {{- end }}
 
 {{- if $deployment.isReplicaMode }}
@@ -117,8 +138,8 @@
 {{- end }}
 {{- end }}
 
-{{- if not (or $deployment.destEndpoints (and $deployment.hasManualStandby $deployment.standbyPeers)) }}
-{{- fail "destination is required: set it to the client URLs of the standby cluster" }}
+{{- if not (or $deployment.destEndpoints (not $deployment.hasStandby) (and $deployment.hasManualStandby $deployment.standbyPeers)) }}
+{{- fail "destination is required: set it to the client URLs of the standby cluster. For an archive alone, set archive.url and omit mode" }}
 {{- end }}
 
 {{- /* An ingress rule with an empty `from` would admit everyone. */}}
