@@ -8,6 +8,7 @@ import { parseArgs } from 'node:util';
 import { binariesFor } from '../test/kit/binaries.ts';
 import type { Build } from '../test/kit/program.ts';
 import { line, pairedRatios, summarise, tables } from './report.ts';
+import { archive } from './scenarios/archive.ts';
 import { big } from './scenarios/big.ts';
 import { bootstrap } from './scenarios/bootstrap.ts';
 import { catchUp } from './scenarios/catch-up.ts';
@@ -53,6 +54,7 @@ const SCENARIOS: readonly Scenario[] = [
   firstCopy,
   lostSite,
   history,
+  archive,
   undo,
   life,
   endurance,
