@@ -47,4 +47,4 @@ jobs:
       - uses: ./.github/actions/test-tools
       - run: .ci/run ${{ matrix.parts }}
         env:
-          TEST_REQUIRES: chromium,helm,kubectl,promtool,zookeeper
+          TEST_REQUIRES: chromium,helm,kubectl,promtool,weed,zookeeper

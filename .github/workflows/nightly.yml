@@ -32,7 +32,7 @@ jobs:
           git worktree add "$RUNNER_TEMP/released" "$(jq -r .commit testdata/surface.json)"
           npm --prefix "$RUNNER_TEMP/released" run setup
           echo "RELEASED_PROGRAM=$RUNNER_TEMP/released/dist/cli/main.js" >> "$GITHUB_ENV"
-          echo TEST_REQUIRES=previous-release,sites,debian,tmpfs,chromium,helm,prometheus,zookeeper >> "$GITHUB_ENV"
+          echo TEST_REQUIRES=previous-release,sites,debian,tmpfs,chromium,helm,prometheus,weed,zookeeper >> "$GITHUB_ENV"
 
       # PostgreSQL and conda are part of the runner image.
       - name: Install Vault and CoreDNS

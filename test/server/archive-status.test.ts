@@ -50,6 +50,11 @@ test.each<[string, Partial<ArchiveStatus>, string[]]>([
   ['an old proof', { proven_at: '2027-01-07T10:00:00.000Z' }, ['proof pending']],
   ['a failed proof', { proof_problem: { code: 'ARCHIVE_PROOF', text: '' } }, ['proof warning']],
   ['damage', { proof_problem: { code: 'ARCHIVE_DAMAGED', text: '' } }, ['proof bad']],
+  [
+    'a difference before any proof',
+    { loss_seconds: undefined, proof_problem: { code: 'ARCHIVE_PROOF', text: '' } },
+    ['shipping pending', 'proof warning'],
+  ],
   ['an untried key', { key: 'not-confirmed' }, ['key warning']],
 ])('the assessment of %s', (_, change, expected) => {
   const findings = assessArchive({ ...HEALTHY, ...change }, 'raft', NOW);

@@ -15,6 +15,12 @@ runs:
         distribution: temurin
         java-version: '17'
 
+    - uses: mamba-org/setup-micromamba@v2
+      with:
+        environment-name: archive
+        create-args: --channel conda-forge seaweedfs rclone age
+        init-shell: none
+
     - name: Cache etcd binaries and ZooKeeper jars
       uses: actions/cache@v4
       with:
@@ -27,6 +33,7 @@ runs:
         sudo apt-get install --yes --no-install-recommends debian-archive-keyring debootstrap nftables prometheus strace zsh
         # Ubuntu's AppArmor policy allows Chrome's sandbox, but not that of the image's Chromium.
         echo CHROMIUM_BIN=/usr/bin/google-chrome >> "$GITHUB_ENV"
+        for tool in weed rclone age; do sudo ln -s "$MAMBA_ROOT_PREFIX/envs/archive/bin/$tool" /usr/local/bin/; done
 
     # Fails if a release is unavailable, whereas the tests would skip it.
     - shell: bash

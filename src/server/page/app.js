@@ -1,8 +1,8 @@
 import { Chart } from './chart.js';
-import { renderDetails } from './details.js';
+import { renderDetails, renderRestorable } from './details.js';
 import { byId, node, rich, setRichText, setText } from './dom.js';
 import { bytes, count, seconds, timeOf } from './format.js';
-import { renderNoResponse, renderOverview } from './overview.js';
+import { renderArchive, renderNoResponse, renderOverview, renderTasks } from './overview.js';
 
 /*
  * The script of the status page. It polls /status and /v1/history and renders them;
@@ -19,6 +19,7 @@ const HOUR = 3_600;
 const SHOWN_ERRORS = 10;
 
 /** @typedef {import('./overview.js').Status} Status */
+/** @typedef {import('./overview.js').ArchiveStatus} ArchiveStatus */
 /** @typedef {import('../status/history.ts').HistoryResponse} HistoryResponse */
 
 const perSecond =
@@ -83,9 +84,8 @@ async function repeat(work, everyMs) {
 
 async function showStatus() {
   try {
-    const status = /** @type {Status} */ (await fetchJson('/status?fresh&summary'));
+    const status = /** @type {Status | ArchiveStatus} */ (await fetchJson('/status?fresh&summary'));
     delete document.body.dataset.stale;
-    current = status;
     render(status);
     lastResponseMs = Date.now();
     lastVerdict = status.verdict.text;
@@ -110,6 +110,7 @@ async function showStatus() {
 }
 
 async function showHistory() {
+  if (document.body.dataset.mode === 'archive') return;
   try {
     const since = points.at(-1)?.at ?? 0;
     const answer = /** @type {HistoryResponse} */ (await fetchJson(`/v1/history?since=${since}`));
@@ -148,17 +149,30 @@ async function fetchJson(path) {
   return await response.json();
 }
 
-/** @param {Status} status */
+/** @param {Status | ArchiveStatus} status */
 function render(status) {
+  Object.assign(document.body.dataset, { mode: status.mode, phase: status.phase });
+  if (status.mode === 'archive') {
+    showVerdict(status.summary.verdict);
+    setText('phase', status.source.connected ? 'recording' : 'not connected');
+  } else renderPair(status);
+  renderArchive(status);
+  renderTasks(status);
+  renderRestorable(status);
+  renderErrors(status);
+  setText('about', `version ${status.version}, up ${seconds(status.uptime_seconds)}`);
+}
+
+/** @param {Status} status */
+function renderPair(status) {
+  current = status;
   showVerdict(status.summary.verdict, status.summary.background);
   setText('phase', status.overview.activity);
-  document.body.dataset.phase = status.phase;
   setText('instance', status.ha ? `instance ${status.ha.replica}` : '');
   renderOverview(status);
   renderDetails(status);
-  renderLists(status);
+  renderHeld(status);
   drawCharts();
-  setText('about', `version ${status.version}, up ${seconds(status.uptime_seconds)}`);
 }
 
 /** @param {import('../../status/assessment.ts').Verdict} verdict */
@@ -175,8 +189,8 @@ function showVerdict({ state, text, detail, since, action }, background = '') {
   document.title = `${state === 'good' ? '' : '! '}${text} · etcd-syncer`;
 }
 
-/** @param {Status} status */
-function renderLists({ last_errors, auth_held }) {
+/** @param {Pick<Status, 'last_errors'>} status */
+function renderErrors({ last_errors }) {
   const errors = last_errors.slice(-SHOWN_ERRORS).toReversed();
   byId('errors-panel').hidden = errors.length === 0;
   byId('errors').replaceChildren(
@@ -186,6 +200,10 @@ function renderLists({ last_errors, auth_held }) {
         : eventItem(at, code, message, 'bad'),
     ),
   );
+}
+
+/** @param {Status} status */
+function renderHeld({ auth_held }) {
   byId('held-panel').hidden = auth_held.length === 0;
   byId('held').replaceChildren(
     ...auth_held.map(held =>

@@ -13,7 +13,6 @@ export function renderDetails(status) {
   renderPositions(status);
   renderSource(status);
   renderDestination(status);
-  renderRestorable(status);
 }
 
 /** @param {Status} status */

@@ -3,6 +3,7 @@ import { byId, node, rich, setChildren, setRichText } from './dom.js';
 /* Draws the three answers, both clusters with the link between them, and the conditions. */
 
 /** @typedef {import('../status/status.ts').AssessedStatus & { summary: Summary }} Status */
+/** @typedef {import('../status/archive-service.ts').ArchiveServiceStatus & { summary: Pick<Summary, 'verdict' | 'archive'> }} ArchiveStatus */
 /** @typedef {import('../status/overview/types.ts').Summary} Summary */
 /** @typedef {import('../status/overview/types.ts').Overview} Overview */
 
@@ -22,9 +23,7 @@ const CONDITIONS = {
 };
 
 /** @param {Status} status */
-export function renderOverview({ overview, summary, tasks = [] }) {
-  byId('tasks-panel').hidden = tasks.length === 0;
-  setChildren('tasks', tasks.map(taskItem));
+export function renderOverview({ overview, summary }) {
   const { restarts } = summary;
   byId('restarts-panel').hidden = restarts.length === 0;
   setChildren('restarts', restarts.map(restartItem));
@@ -41,11 +40,21 @@ export function renderOverview({ overview, summary, tasks = [] }) {
   renderAnswer('primary', summary.primary);
   renderAnswer('data', summary.standby_data);
   renderAnswer('failover', summary.failover);
-  byId('archive').hidden = summary.archive === undefined;
-  if (summary.archive) renderAnswer('archive', summary.archive);
   renderCluster('source', overview.source);
   renderCluster('destination', overview.destination);
   renderLink(overview.link);
+}
+
+/** @param {Status | ArchiveStatus} status */
+export function renderArchive({ summary }) {
+  byId('archive').hidden = summary.archive === undefined;
+  if (summary.archive) renderAnswer('archive', summary.archive);
+}
+
+/** @param {Pick<Status, 'tasks'>} status */
+export function renderTasks({ tasks = [] }) {
+  byId('tasks-panel').hidden = tasks.length === 0;
+  setChildren('tasks', tasks.map(taskItem));
 }
 
 /** Withdraws what the last response said about the present. */
@@ -61,7 +70,7 @@ export function renderNoResponse() {
  * @param {string} id
  * @param {import('../status/overview/types.ts').Answer} answer
  */
-export function renderAnswer(id, { state, text, detail }) {
+function renderAnswer(id, { state, text, detail }) {
   byId(id).dataset.state = state;
   setRichText(`${id}-text`, text);
   setRichText(`${id}-detail`, detail);

@@ -33,8 +33,14 @@ export function assessArchive(
 ): ArchiveFinding[] {
   if (archive.state === 'passive') return [];
   const shipping = assessShipping(archive, configuration);
-  if (archive.loss_seconds === undefined) return shipping;
-  return [...shipping, ...assessProof(archive, configuration, nowMs), ...assessKey(archive)];
+  const isEmpty = archive.loss_seconds === undefined;
+  if (isEmpty && archive.proof_problem === undefined) return shipping;
+  const findings = [
+    ...shipping,
+    ...assessProof(archive, configuration, nowMs),
+    ...assessKey(archive),
+  ];
+  return findings.sort((a, b) => Number(b.state === 'bad') - Number(a.state === 'bad'));
 }
 
 function assessShipping(archive: ArchiveStatus, configuration: Configuration): ArchiveFinding[] {
