@@ -202,7 +202,7 @@ test("a locked bucket restores what the status has claimed, after the loss of th
     if (i % 2 === 0) await server.client.deleteObject({ Bucket, Key });
   }
 
-  expect(await succeed('status', `--archive=${archive.url}`)).toMatch(/revision 1\b/);
+  expect(await succeed('status', ...archive.locationFlags)).toMatch(/revision 1\b/);
   await using restored = await startRestored(programs, archive.readerFlags);
   using reader = connect(restored);
   const { kvs, header } = await reader.kv.range({ key: Buffer.of(0), range_end: Buffer.of(0) });

@@ -36,12 +36,17 @@ export class TestArchive implements Disposable {
     return join(this.dir, 'key.txt');
   }
 
+  get locationFlags(): string[] {
+    const endpoint = this.env.AWS_ENDPOINT_URL;
+    return [`--archive=${this.url}`, ...(endpoint ? [`--archive-endpoint=${endpoint}`] : [])];
+  }
+
   get writerFlags(): string[] {
-    return [`--archive=${this.url}`, `--archive-recipient=${this.recipient}`];
+    return [...this.locationFlags, `--archive-recipient=${this.recipient}`];
   }
 
   get readerFlags(): string[] {
-    return [`--archive=${this.url}`, `--archive-identity=${this.identityFile}`];
+    return [...this.locationFlags, `--archive-identity=${this.identityFile}`];
   }
 
   [Symbol.dispose](): void {
