@@ -50,7 +50,7 @@ function errors(): string {
       .map(([code, description]) => errorEntry(code, description));
     return `## ${heading}\n\n${entries.join('\n')}`;
   });
-  return `# Error codes\n\nGenerated from \`src/base/errors/error-codes.ts\`; \`etcd-syncer explain CODE\` prints the same advice. "Applies to" names the [configurations](../limits.md#configurations) in which an error can occur: \`raft\`, \`watch\` and \`zookeeper\` are the values of \`--source\` in mirror mode, and \`replica\` is \`--mode=replica\`. ${ENDPOINTS_LEGEND}\n\n${groups.join('\n')}`;
+  return `# Error codes\n\nGenerated from \`src/base/errors/error-codes.ts\`; \`etcd-syncer explain CODE\` prints the same advice. "Applies to" names the [configurations](../limits.md#configurations) in which an error can occur: \`raft\`, \`watch\` and \`zookeeper\` are the values of \`--source\` in mirror mode, \`replica\` is \`--mode=replica\`, and \`archive\` and \`archive-watch\` have an archive and no standby. ${ENDPOINTS_LEGEND}\n\n${groups.join('\n')}`;
 }
 
 function errorEntry(code: string, description: ErrorDescription): string {
@@ -102,7 +102,7 @@ function metrics(): string {
     const where = describeConfigurations(metric.appliesTo);
     return `| \`${name}\` | ${metric.kind} | ${metric.labels.join(', ')} | ${where} | ${metric.help} |`;
   });
-  return `# Metrics\n\nGenerated from \`src/base/metric-names.ts\`. The process metrics of prom-client are exported too.\n\nA metric is exported only in the configurations that it applies to: mirror mode with the source \`raft\`, \`watch\` or \`zookeeper\`, and \`replica\` mode. A [gateway](../../2-set-up/clients.md#the-gateway) exports only those marked \`gateway\`.\nPositions, revisions, lag and sizes have no series while they are unknown, as before the source is reached or on a passive instance.\n\n| Name | Kind | Labels | Applies to | Meaning |\n|---|---|---|---|---|\n${rows.join('\n')}\n`;
+  return `# Metrics\n\nGenerated from \`src/base/metric-names.ts\`. The process metrics of prom-client are exported too.\n\nA metric is exported only in the configurations that it applies to: mirror mode with the source \`raft\`, \`watch\` or \`zookeeper\`, \`replica\` mode, and an archive without a standby (\`archive\`, \`archive-watch\`). A [gateway](../../2-set-up/clients.md#the-gateway) exports only those marked \`gateway\`.\nPositions, revisions, lag and sizes have no series while they are unknown, as before the source is reached or on a passive instance.\n\n| Name | Kind | Labels | Applies to | Meaning |\n|---|---|---|---|---|\n${rows.join('\n')}\n`;
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {

@@ -271,6 +271,7 @@ test('commands get their options in the current direction', () => {
       'maintain/auth',
       'maintain/release',
       'maintain/reset',
+      'maintain/resync',
       'setup/config',
     ],
     leaveItToTheMode: [

@@ -36,7 +36,7 @@ async function setUp(source: 'raft' | 'watch', etcdFlags: readonly string[] = []
   ];
   const syncer = stack.use(await Syncer.create(flags));
   const until = (condition: (status: ArchiveServiceStatus) => boolean): Promise<void> =>
-    syncer.until(status => condition(status as unknown as ArchiveServiceStatus), 25_000);
+    syncer.until(status => condition(status as unknown as ArchiveServiceStatus));
   const owned = stack.move();
   let restores = 0;
   return {
@@ -65,25 +65,28 @@ async function setUp(source: 'raft' | 'watch', etcdFlags: readonly string[] = []
   };
 }
 
-test.for(['raft', 'watch'] as const)('archives by %s, across a restart', async source => {
-  await using site = await setUp(source);
-  const { cluster, syncer, own } = site;
-  await write(cluster, 'put', 'a', '1');
-  syncer.start();
-  await site.untilArchived();
-  expect(await syncer.code('/readyz')).toBe(200);
-  const [text, metrics] = [await succeed('status', own), await syncer.get('/metrics')];
-  expect(text).toMatch(/^Archive +Would lose .*primary +cluster [0-9a-f]+, read /s);
-  expect(metrics).toMatch(/^etcd_syncer_archive_loss_seconds \d/m);
-  expect(text + metrics).not.toMatch(/standby|destination/i);
-  expect(await syncer.kill('SIGTERM')).toBe(0);
-  expect(await fail('status', own)).toContain('nothing is archived');
+test.for(firstVariant(['watch', 'raft'] as const))(
+  'archives by %s, across a restart',
+  async source => {
+    await using site = await setUp(source);
+    const { cluster, syncer, own } = site;
+    await write(cluster, 'put', 'a', '1');
+    syncer.start();
+    await site.untilArchived();
+    expect(await syncer.code('/readyz')).toBe(200);
+    const [text, metrics] = [await succeed('status', own), await syncer.get('/metrics')];
+    expect(text).toMatch(/^Archive +Would lose .*primary +cluster [0-9a-f]+, read /s);
+    expect(metrics).toMatch(/^etcd_syncer_archive_loss_seconds \d/m);
+    expect(text + metrics.replaceAll(/^#.*/gm, '')).not.toMatch(/standby|destination/i);
+    expect(await syncer.kill('SIGTERM')).toBe(0);
+    expect(await fail('status', own)).toContain('nothing is archived');
 
-  const revision = await write(cluster, 'put', 'b', '2');
-  syncer.start();
-  await site.untilArchived();
-  expect(await site.restore()).toMatchObject({ revision, keys: 2 });
-});
+    const revision = await write(cluster, 'put', 'b', '2');
+    syncer.start();
+    await site.untilArchived();
+    expect(await site.restore()).toMatchObject({ revision, keys: 2 });
+  },
+);
 
 test.for(firstVariant(['raft', 'watch'] as const))(
   'follows a rebuilt primary by %s only after resync',
@@ -139,6 +142,31 @@ nightlyTest('variant')(
     expect(await site.restore()).toMatchObject({ keys: 60 });
   },
 );
+
+nightlyTest('variant')('leaves when it is made a voter, and adds no other learner', async () => {
+  await using site = await setUp('raft');
+  const { cluster, syncer } = site;
+  syncer.start();
+  await site.untilArchived();
+  await cluster.etcdctl(['member', 'promote', (await syncer.status()).source.member_id]);
+  expect(await syncer.exited()).toBe(3);
+  syncer.start();
+  expect(await syncer.exited()).toBe(3);
+  expect(await fail('status', site.own)).toContain('SEAT_PROMOTED');
+  expect(await cluster.etcdctl(['member', 'list'])).not.toContain(syncer.peerUrl);
+});
+
+nightlyTest('variant')("continues another cluster's archive only after resync", async () => {
+  await using first = await setUp('watch');
+  first.syncer.start();
+  await first.untilArchived();
+  await first.syncer.kill('SIGTERM');
+  await using second = await setUp('watch');
+  second.syncer.start([`--archive=${join(first.dir, 'store')}`]);
+  await second.until(({ verdict }) => verdict.code === 'ARCHIVE_REFUSED');
+  await succeed('resync', second.own);
+  await second.untilArchived(2);
+});
 
 test('refuses what an archive alone cannot do', async () => {
   await using site = await setUp('raft');

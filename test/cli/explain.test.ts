@@ -14,7 +14,7 @@ test.each(['LOG_FULL', 'log-full'])('explains %s as an error code', name => {
 });
 
 test.each([
-  ['SEAT_MISSING', 'raft, replica'],
+  ['SEAT_MISSING', 'raft, replica, archive'],
   ['ZOOKEEPER_LEFT', 'zookeeper'],
   ['DATA_DIR', 'all'],
 ])('%s applies to: %s', (code, configurations) => {

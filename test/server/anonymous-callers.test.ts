@@ -63,6 +63,7 @@ describe('hiding names', () => {
       written_by_both: { count: 1, keys: [{ key: 'e', key_base64: btoa('e') }] },
       check: { keys: 9 },
       keys: { kubernetes: true },
+      archive: { retention_seconds: 60, key: 'confirmed' },
     };
     const one = '[1 hidden name]';
     expect(withoutNames(status)).toEqual({

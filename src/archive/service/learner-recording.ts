@@ -106,8 +106,6 @@ export class LearnerRecording implements Recording {
       await this.#follow(membership, source, stored ?? (await open(clusterId)), signal);
     } catch (error) {
       if (toSyncerError(error).code !== 'SEAT_PROMOTED') throw error;
-      // Otherwise the next start would add another learner, which would be promoted too.
-      await config.dataDir.promotedLearners.add(memberId);
       throw await promotedLearnerError(config, source.client, memberId);
     }
   }
@@ -141,6 +139,7 @@ export class LearnerRecording implements Recording {
     const ignore = (): void => undefined;
     // The log starts after the snapshots up to this index, and has told the history of them.
     let installed = storage.log.base.index;
+    let wasPromoted = false;
     const link = new SourceLink(this.#context, {
       membership,
       source,
@@ -154,6 +153,7 @@ export class LearnerRecording implements Recording {
       onV2Keys: ignore,
       onLogFull: ignore,
       onSnapshot: () => (installed = storage.log.base.index),
+      onPromoted: () => (wasPromoted = true),
       onFailed: error => end.abort(error),
     });
     try {
@@ -171,6 +171,8 @@ export class LearnerRecording implements Recording {
       end.abort();
       await link.stop();
       this.#session = undefined;
+      // Otherwise the next start would add another learner, which would be promoted too.
+      if (wasPromoted) await this.#context.config.dataDir.promotedLearners.add(membership.memberId);
     }
   }
 

@@ -12,9 +12,7 @@ import { type Assessment, capitalize, type Verdict } from '../../status/assessme
 /** Until then, a missing connection is not a fault. */
 const CONNECT_SECONDS = 10;
 /** An older error does not explain a present problem. */
-const CAUSE_MS = 60_000;
-const CHECK_PRIMARY =
-  'Check the primary: `etcdctl --endpoints=SOURCE endpoint status --cluster`. If it is healthy, run `etcd-syncer preflight`.';
+const CAUSE_MS = 30_000;
 
 type Facts = Omit<ArchiveServiceStatus, 'verdict'>;
 
@@ -86,7 +84,7 @@ function causeOf(facts: Facts, nowMs: number): Pick<Verdict, 'detail' | 'code' |
       const action = actionOf(code, configurationIn(facts));
       return { detail: `${capitalize(message)}.`, code, action };
     }
-  return { detail: '', action: CHECK_PRIMARY };
+  return { detail: '', action: actionOf('SOURCE_UNREACHABLE', configurationIn(facts)) };
 }
 
 function assessHistory(facts: Facts): Assessment[] {

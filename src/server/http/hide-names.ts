@@ -37,7 +37,9 @@ export function withoutNames(data: unknown): unknown {
   return JSON.parse(JSON.stringify(data), hideField);
 }
 
-function hideField(field: string, value: unknown): unknown {
+function hideField(this: object, field: string, value: unknown): unknown {
+  // An archive's `key` is the state of its encryption key.
+  if (field === 'key' && 'retention_seconds' in this) return value;
   if (field === 'key_base64') return btoa(describeHidden(1));
   if (typeof value === 'string')
     return NAME_FIELDS.has(field) ? describeHidden(1) : hideNames(value);
