@@ -2,6 +2,7 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { withTimeout } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
+import { type GivenFlags, loadSettings } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
 import { readIdentities } from '../../history/archive/format/keys.ts';
 import { identitiesFor } from '../../history/archive/format/slice.ts';
@@ -10,7 +11,6 @@ import { openStore } from '../../history/archive/stores/open-store.ts';
 import { confirmKeys } from '../../history/archive/upkeep/key-use.ts';
 import type { Timeline } from '../../history/replay/timeline.ts';
 import type { Workspace } from '../../history/replay/workspace.ts';
-import { settingsOf } from '../options/command-options.ts';
 import { printNote } from '../terminal/command-io.ts';
 import { print } from '../terminal/print.ts';
 import type { InputFlags } from './flags.ts';
@@ -30,7 +30,7 @@ export interface OpenedArchive {
 
 /** A configuration file names the archive that the service writes, which is no request to read it. */
 export function asksForArchive(flags: InputFlags): boolean {
-  const [asked] = settingsOf(flags).settings.filter(
+  const [asked] = loadSettings(flags as GivenFlags, process.env).settings.filter(
     ({ name, origin }) =>
       ['archive', 'archiveIdentity'].includes(name) && ['flag', 'variable'].includes(origin),
   );
