@@ -3,8 +3,6 @@ import { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { COMMANDS_USING, file, type OptionTable, type ValuesOf } from '../option.ts';
 import { duration, flag, logLevel, logSize, path, word } from '../values.ts';
 
-const NEEDS_RAFT_LOG = "the history consists of the primary's raft log, which needs --source=raft";
-
 /** Options for the process itself: its data directory, configuration file and logging. */
 export const PROGRAM_OPTIONS = {
   dataDir: {
@@ -30,8 +28,8 @@ export const PROGRAM_OPTIONS = {
     plausibleSeconds: { min: Number.POSITIVE_INFINITY, unit: 'h' },
     help: "keep the primary's writes for this long, such as 24h, for `history`, `undo` and `restore`; uses up to --log-max-size and four snapshots in addition to the log; 0 keeps none",
     commands: COMMANDS_USING.replication,
-    appliesTo: APPLIES.learner,
-    refusedIn: { watch: NEEDS_RAFT_LOG, zookeeper: NEEDS_RAFT_LOG },
+    appliesTo: APPLIES.etcdSource,
+    refusedIn: { zookeeper: 'a history can only be recorded from etcd' },
   },
   afterPromote: {
     schema: flag,

@@ -105,6 +105,10 @@ export const SOURCE_ERRORS = {
     why: 'The primary compacted them first, because etcd-syncer was stopped or the primary keeps little history. Events are also lost if they exceed the message limit of 64 MiB, and etcd before 3.4.36 and 3.5.18 drops them when a compaction overtakes a watch.',
     action:
       "Leave etcd-syncer running: it compares all keys and fetches those that differ. If the primary is idle and `etcd-syncer status` does not return to `replicating`, write any key at the primary so that the comparison can finish. If this happens often, raise the primary's --auto-compaction-retention, and upgrade a primary that is older than 3.4.36 or 3.5.18.",
+    actionIn: {
+      'archive-watch':
+        "Leave etcd-syncer running: it continues from a new snapshot of the primary. The moments in between cannot be restored. If this happens often, raise the primary's --auto-compaction-retention, and upgrade a primary that is older than 3.4.36 or 3.5.18.",
+    },
     effect: 'reported',
     appliesTo: APPLIES.watch,
   },
