@@ -71,10 +71,10 @@ test('the help follows the configuration file and the environment, and works wit
 });
 
 test.each([[['--help-all']], [['--source=watch', '--help-all']]])(
-  "run %j lists every option but the gateway's",
+  "run %j lists every option but the gateway's and the archive's private key",
   async words => {
     const all = Object.entries(OPTIONS).flatMap(([name, { flag }]) =>
-      name in GATEWAY_OPTIONS ? [] : flag,
+      name in GATEWAY_OPTIONS || name === 'archiveIdentity' ? [] : flag,
     );
     expect(flagsIn(await helpOf(...words))).toEqual(expect.arrayContaining(all));
   },
