@@ -78,11 +78,13 @@ function targetOf(
   settings: readonly Setting[],
   isUndo: boolean,
 ): string | undefined {
-  const [setting] = ['dataDir', 'config', 'sourceEndpoints', 'destEndpoints'].flatMap(wanted =>
+  // An archive or a file is all that `history` and `restore` need, but `undo` still lacks a cluster.
+  const inputs = isUndo ? [] : ['archive'];
+  const names = ['dataDir', 'config', 'sourceEndpoints', 'destEndpoints', ...inputs];
+  const [setting] = names.flatMap(wanted =>
     settings.filter(({ name, origin }) => name === wanted && ['flag', 'variable'].includes(origin)),
   );
   if (setting !== undefined) return `${setting.from}=${setting.given}`;
-  // A file is all that `history` and `restore` need, but `undo` still lacks a cluster.
   const files = isUndo ? [] : ['--snapshot', '--from-wal'];
   return [...files, '--source-endpoints', '--dest-endpoints'].find(flag => line.has(flag));
 }
