@@ -34,22 +34,23 @@ export function asksForArchive(flags: InputFlags): boolean {
     ({ name, origin }) =>
       ['archive', 'archiveIdentity'].includes(name) && ['flag', 'variable'].includes(origin),
   );
-  if (asked === undefined) return false;
+  const from = flags.archiveAsOf === undefined ? asked?.from : '--archive-as-of';
+  if (from === undefined) return false;
   if ((flags.fromCluster ?? flags.fromWal ?? flags.snapshot) === undefined) return true;
-  printNote(`ignoring ${asked.from}, because another input is named`);
+  printNote(`ignoring ${from}, because another input is named`);
   return false;
 }
 
 /** @param resources takes the store */
 export async function openArchive(
   { archive: url, archiveEndpoint: endpoint, archiveIdentity }: Config,
+  { archiveAsOf: asOfMs }: InputFlags,
   workspace: Workspace,
   resources: DisposableStack,
 ): Promise<OpenedArchive> {
-  if (url === undefined)
-    throw new SyncerError('CONFIG_INVALID', '--archive-identity needs --archive');
+  if (url === undefined) throw new SyncerError('CONFIG_INVALID', 'name the archive with --archive');
   const identities = archiveIdentity === undefined ? [] : await readIdentities(archiveIdentity);
-  const store = resources.use(await openStore({ url, endpoint }));
+  const store = resources.use(await openStore({ url, endpoint, asOfMs }));
   const onDamage = (reason: string): void => print(process.stderr, `warning: ${reason}\n`);
   const { timelines, catalog } = await readArchive(store, { identities, workspace, onDamage });
   return {

@@ -2,6 +2,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { endpoint, list } from '../../config/values.ts';
 import { parseCount } from '../options/command-options.ts';
+import { parseTime } from './parse-time.ts';
 
 /* The flags that `history`, `undo` and `restore` share. */
 
@@ -12,6 +13,7 @@ export interface InputFlags extends Record<string, unknown> {
   readonly snapshot?: string;
   readonly bumpRevision?: number;
   readonly etcdVersion?: string;
+  readonly archiveAsOf?: number;
   readonly timeline?: number;
   readonly workDir?: string;
   readonly json?: boolean;
@@ -50,11 +52,19 @@ export function addInputFlags(command: Command): Command {
       "the members' release, such as 3.5.21, which decides a few auth checks (default: as recorded, or else any)",
       parseVersion,
     )
+    .addOption(archiveAsOfOption())
     .option('--timeline <id>', 'read only this timeline; `history` lists them', parseCount)
     .option(
       '--work-dir <dir>',
       "where to put a temporary copy of the data (default: the folder of --out, or else the system's temporary folder)",
     );
+}
+
+export function archiveAsOfOption(): Option {
+  return new Option(
+    '--archive-as-of <time>',
+    "ignore the archive's objects that were stored after this time, such as an intruder's",
+  ).argParser(parseTime);
 }
 
 /** Not a parser for commander, whose message would repeat a URL with a password in it. */

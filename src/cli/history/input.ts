@@ -243,7 +243,7 @@ async function runWithFallback<T>(
   const { context, needs } = session;
   const { config } = context;
   if (asksForArchive(flags))
-    return await run(await openArchive(config, session.workspace, session.resources), known);
+    return await run(await openArchive(config, flags, session.workspace, session.resources), known);
   if (flags.fromCluster && known) return await run(await clusterTimelines(known, session), known);
   let opened: Opened | undefined;
   try {
@@ -459,7 +459,7 @@ async function openTimelines(
   const stored = isRaw ? [] : await readTimelines(path, workspace, reason => (damage ??= reason));
   if (stored.length > 0) return { origin: { kind: 'history', path }, timelines: stored, damage };
   if (!isRaw && config.archive !== undefined)
-    return await openArchive(config, workspace, resources);
+    return await openArchive(config, flags, workspace, resources);
   const facts = { min_lease_ttl: minLeaseTtlOf(config), eras: [], readings: [] };
   const backup = snapshot === undefined ? undefined : { path: snapshot, bump: bumpRevision };
   if (fromWal !== undefined)

@@ -20,6 +20,7 @@ import {
   type GatewayStatus,
 } from '../../gateway/status.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
+import { archiveAsOfOption } from '../history/flags.ts';
 import type { ArchiveServiceStatus } from '../../server/status/archive-service.ts';
 import type { AssessedStatus } from '../../server/status/status.ts';
 import { formatStatus, formatStatusLine } from '../../server/status/text/status-text.ts';
@@ -63,6 +64,7 @@ Examples:
 type AnyStatus = AssessedStatus | ArchiveServiceStatus | GatewayStatus;
 
 interface StatusFlags extends Flags {
+  readonly archiveAsOf?: number;
   readonly gateway?: boolean;
   readonly httpListen?: string;
   readonly watch?: boolean;
@@ -85,6 +87,7 @@ export function statusCommand(parent: Command): void {
     .option('--gateway', 'show the gateway that runs beside the service')
     .option('--watch', 'keep updating: redraw on a terminal, otherwise print one line per update')
     .option('--interval <seconds>', 'with --watch: time between updates', parseSeconds, 1)
+    .addOption(archiveAsOfOption())
     .addHelpText('after', EXAMPLES)
     .action(async (options: StatusFlags) => {
       const config = configOf(options);
@@ -92,10 +95,12 @@ export function statusCommand(parent: Command): void {
       if (config.archive && options.archive && !options.dataDir && !options.httpUrl) {
         const { showArchive } = await import('./archive-status.ts');
         return await showArchive(
-          { url: config.archive, endpoint: config.archiveEndpoint },
+          { url: config.archive, endpoint: config.archiveEndpoint, asOfMs: options.archiveAsOf },
           options,
         );
       }
+      if (options.archiveAsOf !== undefined)
+        throw new SyncerError('CONFIG_INVALID', '--archive-as-of needs --archive');
       if (isKitFile(config.config)) return await showKit(config, options);
       using running = await findRunning(config);
       if (options.watch === true) return await watch(running, config, options);

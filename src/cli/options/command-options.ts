@@ -144,13 +144,15 @@ function checkDirectory(commander: Commander): Promise<void> | undefined {
 
 /** The flags that tell `history`, `undo` and `restore` what to read. */
 function inputFlagsOf(flags: Record<string, unknown>): readonly string[] {
-  const { fromCluster, fromWal, snapshot, endpoints } = flags;
+  const { fromCluster, fromWal, snapshot, endpoints, archiveAsOf } = flags;
   const urls = withoutSecret(OPTIONS.sourceEndpoints, endpoints);
   const values = {
     'from-wal': fromWal,
     snapshot,
     'bump-revision': flags.bumpRevision,
     'etcd-version': flags.etcdVersion,
+    'archive-as-of':
+      typeof archiveAsOf === 'number' ? new Date(archiveAsOf).toISOString() : undefined,
     'work-dir': flags.workDir,
     endpoints: urls,
     'insecure-transport': flags.insecureTransport,

@@ -6,6 +6,7 @@ import { periodsOf, readCatalog } from '../../../src/history/archive/catalog.ts'
 import type { Identity } from '../../../src/history/archive/format/keys.ts';
 import { baseName, parseBaseName, sliceName } from '../../../src/history/archive/format/names.ts';
 import { readArchive } from '../../../src/history/archive/read/archived-timelines.ts';
+import { storeAsOf } from '../../../src/history/archive/stores/as-of.ts';
 import { listHistory } from '../../../src/history/list.ts';
 import type { Target } from '../../../src/history/replay/target.ts';
 import { Workspace } from '../../../src/history/replay/workspace.ts';
@@ -337,4 +338,22 @@ test('an empty store and a newer format are named', async () => {
   const archive = await simple(3);
   archive.alter(sliceName(3), () => Buffer.from('{"format":2}\n'));
   expect(await refusal(archive, LATEST)).toContain('use a newer release');
+});
+
+test('a slice that declares all earlier ones expired is ignored as of a time before it', async () => {
+  const archive = new WrittenArchive();
+  archive.store.now = () => minute(50);
+  await (await archive.begin(10)).writeUpTo(50);
+  archive.store.now = () => minute(60);
+  archive.fields = { oldest: 42 };
+  await archive.begin(1, minute(5));
+  expect(await indexAt(archive, 5)).toBe(1);
+  expect(await refusal(archive, at(30))).toMatch(/^HISTORY_RANGE/);
+
+  const earlier = storeAsOf(archive.store, minute(55));
+  const dir = await newFolder();
+  using workspace = await Workspace.create({ parent: dir, historyRoot: undefined });
+  const { timelines } = await readArchive(earlier, { identities, workspace });
+  const out = join(dir, 'out.db');
+  expect(await restore(timelines, { target: LATEST, out, workspace })).toMatchObject({ index: 50 });
 });

@@ -1,3 +1,4 @@
+import { storeAsOf } from './as-of.ts';
 import { FolderStore } from './folder-store.ts';
 import type { Store } from './store.ts';
 
@@ -6,6 +7,8 @@ export interface StoreOptions {
   readonly url: string;
   /** For S3's protocol at another vendor. */
   readonly endpoint?: string | undefined;
+  /** See `storeAsOf`. */
+  readonly asOfMs?: number | undefined;
 }
 
 export function isBucket(url: string): boolean {
@@ -13,7 +16,9 @@ export function isBucket(url: string): boolean {
 }
 
 /** Sends no request. The AWS SDK is loaded only for a bucket. */
-export async function openStore({ url, endpoint }: StoreOptions): Promise<Store> {
+export async function openStore({ asOfMs, ...location }: StoreOptions): Promise<Store> {
+  if (asOfMs !== undefined) return storeAsOf(await openStore(location), asOfMs);
+  const { url, endpoint } = location;
   if (!isBucket(url)) return new FolderStore(url);
   const { S3Store } = await import('./s3-store.ts');
   return new S3Store(url, endpoint);
