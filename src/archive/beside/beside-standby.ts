@@ -1,3 +1,4 @@
+import { isErrorCode, isUnreachable } from '../../base/errors/error-codes.ts';
 import { ErrorLog } from '../../base/errors/error-log.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { startInBackground, startRepeating } from '../../base/util/pause.ts';
@@ -99,7 +100,9 @@ export class BesideStandby implements Companion {
   get #watchProblem(): ArchiveProblem | undefined {
     const failure = this.#failure && { code: this.#failure.code, text: this.#failure.message };
     const problem = failure ?? this.#recording?.recorder.status.problem;
-    return problem?.code.endsWith('_UNREACHABLE') ? undefined : problem;
+    return problem && isErrorCode(problem.code) && isUnreachable(problem.code)
+      ? undefined
+      : problem;
   }
 
   async #follow(): Promise<void> {

@@ -4,6 +4,7 @@ import { type ConnectOptions, destinationCluster, sourceCluster } from '../../cl
 import type { OpenDestination } from '../../clusters/primary/pair-access.ts';
 import type { Context } from '../../config/context.ts';
 import { tlsFilesOf } from '../../config/load.ts';
+import { modeFacts } from '../../config/mode-facts.ts';
 import type { Config } from '../../config/options.ts';
 import { reverseConfig } from '../../config/reverse.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -13,7 +14,7 @@ import type { Primary } from './duty.ts';
 /** Returns options whose source is the primary, for the code that guards its members during a download. */
 export function towardsPrimary(config: Config, { side }: Pick<Primary, 'side'>): Config {
   if (side === 'source') return config;
-  if (config.mode === 'mirror') return reverseConfig(config);
+  if (!modeFacts(config).sharesCredentials) return reverseConfig(config);
   const own = tlsFilesOf('dest', config);
   const { ca, cert, key } = hasTlsFiles(own) ? own : tlsFilesOf('source', config);
   // Without endpoints, it asks the members at the URLs that they advertise, and sends no password.
