@@ -1,3 +1,4 @@
+import type { ProofDifference } from '../../src/archive/proof/compare.ts';
 import type { CheckName, FailbackCheck } from '../../src/base/errors/check-name.ts';
 import type { ErrorCode } from '../../src/base/errors/error-codes.ts';
 import type { Doubt } from '../../src/check/report.ts';
@@ -263,6 +264,30 @@ const DOWNLOADS: Rows<Exclude<Tally['outcome'], 'agreed'>> = {
   short: [script('from-cluster-unconfirmed/mirror')],
 };
 
+const WRONG_RESTORE = test(
+  'archive/compare.etcd.test.ts',
+  'each way in which a restore can be wrong',
+);
+const SERVICE_PROOF = test('archive/proof.etcd.test.ts', 'finds a difference and an altered slice');
+
+/** What an archive's proof finds, in the service and in `check`. */
+const PROOFS: Rows<ProofDifference | 'objects' | 'not-confirmed'> = {
+  'key-missing': [WRONG_RESTORE],
+  'key-extra': [WRONG_RESTORE],
+  'key-count': [WRONG_RESTORE],
+  value: [WRONG_RESTORE, SERVICE_PROOF],
+  revisions: [WRONG_RESTORE],
+  binding: [WRONG_RESTORE],
+  hash: [WRONG_RESTORE],
+  leases: [WRONG_RESTORE],
+  users: [WRONG_RESTORE],
+  objects: [SERVICE_PROOF],
+  'not-confirmed': [
+    test('archive/compare.etcd.test.ts', 'a compaction during the comparison'),
+    test('archive/compare.etcd.test.ts', 'a restored primary is not confirmed'),
+  ],
+};
+
 export const CHECKS = {
   verdict: CONDITIONS,
   preflight: FINDINGS,
@@ -270,4 +295,5 @@ export const CHECKS = {
   check: COMPARISONS,
   'fence --test': FENCE,
   '--from-cluster': DOWNLOADS,
+  "an archive's proof": PROOFS,
 };
