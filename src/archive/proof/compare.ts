@@ -1,3 +1,4 @@
+import { ERROR_CODES } from '../../base/errors/error-codes.ts';
 import { SyncerError, Timeout } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
@@ -162,10 +163,11 @@ class Comparer {
   }
 }
 
-/** After a failover the primary may be the configured destination, so its errors have several prefixes. */
+/** After a failover, the primary may be the configured destination. */
 function isPrimaryError(error: unknown): error is Error {
   if (error instanceof Timeout) return true;
-  return error instanceof SyncerError && !/^(SNAPSHOT_|STATE_|INTERNAL)/.test(error.code);
+  const subjects = ['source', 'destination', 'connection'];
+  return error instanceof SyncerError && subjects.includes(ERROR_CODES[error.code].about);
 }
 
 function whyUnread(error: Error, revision: number): string {

@@ -1,4 +1,5 @@
 import { stat } from 'node:fs/promises';
+import { ARCHIVE_ERRORS } from '../../base/errors/codes/archive.ts';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { ErrorLog } from '../../base/errors/error-log.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -226,7 +227,7 @@ export class Prover {
 
 /** A code of the primary's or the history's would be taken for a failure of replication. */
 function toProofError(cause: unknown): SyncerError {
-  if (cause instanceof SyncerError && cause.code.startsWith('ARCHIVE_')) return cause;
+  if (cause instanceof SyncerError && Object.hasOwn(ARCHIVE_ERRORS, cause.code)) return cause;
   const text = `could not complete the archive's proof: ${errorText(cause)}`;
   return new SyncerError('ARCHIVE_PROOF', text, {}, { cause });
 }
