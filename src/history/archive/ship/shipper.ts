@@ -1,3 +1,4 @@
+import { ARCHIVE_ERRORS } from '../../../base/errors/codes/archive.ts';
 import { errorText, SyncerError, Timeout } from '../../../base/errors/errors.ts';
 import { backoffMs } from '../../../base/util/backoff.ts';
 import { orAborted } from '../../../base/util/or-aborted.ts';
@@ -204,7 +205,7 @@ export class Shipper {
     if (cause instanceof LostRace && --this.#attempts > 0) return 0;
     const text = `could not write the archive: ${errorText(cause)}`;
     const error =
-      cause instanceof SyncerError && cause.code.startsWith('ARCHIVE_')
+      cause instanceof SyncerError && Object.hasOwn(ARCHIVE_ERRORS, cause.code)
         ? cause
         : new SyncerError('HISTORY_FAILED', text, {}, { cause });
     if (error.message !== this.#problem?.message) this.#options.errors.report(error);
