@@ -7,12 +7,13 @@ const ALL_KEYS = { key: Buffer.from('\0'), range_end: Buffer.from('\0') };
 const LONG_TTL = 60;
 
 /** Leaves out the requests that could lock the test out. */
-export function keepingRoot(generator: Generator): Requests {
+export function keepingRoot(generator: Generator, skippedMethod?: string): Requests {
   return {
     next() {
       for (;;) {
         const isSetup = generator.preparations > 0;
         const operation = generator.next();
+        if (operation.method === skippedMethod) continue;
         const isRisky =
           operation.kind === 'auth-disable' || Object.values(operation.request).includes('root');
         if (isSetup || !isRisky) return operation;

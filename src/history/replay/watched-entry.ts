@@ -5,8 +5,8 @@ import type { Applied, StateReader } from '../../base/model/changes.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import { payloadOf } from '../request.ts';
 
-/** The requests are composed for this release, whichever the source has. */
-const SEMANTICS = semanticsOf('3.6.0');
+/** The requests are composed for this release, whichever the source has. An older one accepts any permission. */
+const SEMANTICS = { ...semanticsOf('3.6.0'), invalidPermissionRefused: false };
 
 /**
  * Applies an entry that src/watch/record has composed. The source has accepted what it describes,

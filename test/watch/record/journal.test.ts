@@ -105,7 +105,7 @@ function authOf(enabled: boolean, users: Record<string, string[]>, keys: string[
     roles: users[name] as ByteString[],
     noPassword: name === 'cert',
   });
-  const permissions = keys.map(key => ({ permType: 2, key, rangeEnd: `${key}~` }) as Permission);
+  const permissions = keys.map(key => ({ permType: 2, key, rangeEnd: 'y~' }) as Permission);
   const name = 'app' as ByteString;
   return {
     ...NEW_AUTH_STATE,
@@ -165,7 +165,7 @@ test('users and roles are replayed with their password hashes, and do not restri
   await using watched = await Watched.start();
   for (const auth of [
     authOf(true, { root: ['root'], cert: ['app'], old: ['app'] }, ['x', 'y']),
-    authOf(true, { root: ['root'], cert: [] }, ['y', 'z']),
+    authOf(true, { root: ['root'], cert: [] }, ['y', 'z']), // The second range is empty, which 3.4 allows.
     authOf(false, { cert: [] }, []),
   ]) {
     watched.journal.setAuth(auth);
