@@ -1,6 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { damagedObject, orDamage } from './format/errors.ts';
-import type { SliceHeader } from './format/header.ts';
+import { reachOf, type SliceHeader } from './format/header.ts';
 import { type ArchivedBase, sliceName } from './format/names.ts';
 import { findNewestSlice, findSliceBefore, listBases, readHeader } from './objects.ts';
 import type { Period } from './status.ts';
@@ -110,7 +110,7 @@ export function periodsOf(catalog: Catalog): Period[] {
         source: end.source,
         from_revision: base.revision,
         from: timeOf(base.timeMs),
-        to: timeOf(Math.max(hole?.intact_ms ?? end.time_ms, base.timeMs)),
+        to: timeOf(Math.max(hole?.intact_ms ?? reachOf(end), base.timeMs)),
         ...(continues && { continues }),
       });
       [passed, isWhole] = [hole?.last ?? end.number, hole === undefined];

@@ -52,6 +52,8 @@ const FIELDS = z.object({
   last: NATURAL,
   /** The last moment that the slice covers: the time of its last mark. */
   time_ms: TIME,
+  /** Set if that mark is late: the last time at which the primary had nothing that the timeline lacks. */
+  complete_ms: TIME.optional(),
   /** A revision that the cluster had reached by then. A cluster that is below it has been restored. */
   revision: NATURAL,
   /** The fingerprints of the recipients; none if the timeline is not encrypted. */
@@ -79,6 +81,11 @@ export type HeaderFields = Readonly<z.infer<typeof FIELDS>>;
 export interface SliceHeader extends Readonly<z.infer<typeof STORED>> {
   /** The SHA-256 of the header's line. It covers the body, and through `previous` all earlier slices. */
   readonly id: string;
+}
+
+/** The last moment that a slice lets a restore reach. After a late mark, writes may still be missing. */
+export function reachOf({ time_ms, complete_ms }: HeaderFields): number {
+  return complete_ms ?? time_ms;
 }
 
 /** Returns the header's line, with its line break. */

@@ -10,7 +10,7 @@ import {
   timeLimitOf,
 } from '../catalog.ts';
 import { damagedObject, orDamage } from '../format/errors.ts';
-import type { SliceHeader } from '../format/header.ts';
+import { reachOf, type SliceHeader } from '../format/header.ts';
 import { type ArchivedBase, baseName, sliceName } from '../format/names.ts';
 import { readHeader } from '../objects.ts';
 import type { Store } from '../stores/store.ts';
@@ -96,7 +96,7 @@ function outlinesOf(catalog: StoredCatalog, all: readonly AnnouncedBase[]): Outl
       .filter(({ announcer }) => end.began <= announcer && announcer <= end.number)
       .map(base => ({ ...base, timeMs: Math.min(base.timeMs, limitMs) }))
       .sort((a, b) => a.index - b.index);
-    const endMs = Math.min(limitMs, Math.max(end.time_ms, bases.at(-1)?.timeMs ?? 0));
+    const endMs = Math.min(limitMs, Math.max(reachOf(end), bases.at(-1)?.timeMs ?? 0));
     return bases.length === 0 ? [] : { end, bases, limitMs, endMs };
   });
   return usable.map((own, i) => {

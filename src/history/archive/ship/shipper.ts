@@ -239,7 +239,8 @@ export class Shipper {
     const toMs = Date.parse(period.to);
     const reachesHead = period.timeline === head?.timeline && toMs >= head.time_ms;
     const progress = reachesHead ? this.#session?.progress : undefined;
-    const ageMs = Math.max(0, Date.now() - (progress?.completeMs ?? toMs));
+    // A time in the future comes from a wrong clock, and must not pass for a recent one.
+    const ageMs = Math.abs(Date.now() - (progress?.completeMs ?? toMs));
     return progress?.isAtRest && ageMs <= CURRENT_MS ? 0 : Math.ceil(ageMs / 100) / 10;
   }
 

@@ -6,6 +6,7 @@ import { CommittedRuns } from '../../replay/segment-reader.ts';
 import { damaged } from '../../store/damaged.ts';
 import { filesAfter, listFiles, type SegmentFile, type StoredFile } from '../../store/layout.ts';
 import { isInFuture, readMarksFrom, type TimeMark } from '../../store/time-marks.ts';
+import { type HeaderFields, reachOf } from '../format/header.ts';
 import type { SliceContents } from '../format/slice.ts';
 
 /** These bound a slice, and so the memory that a backlog needs. */
@@ -18,6 +19,16 @@ export type Changes = Pick<SliceContents, 'marks' | 'entries'>;
 /** Approximates the memory that they take. */
 export function sizeOfChanges({ marks, entries }: Changes): number {
   return entries.reduce((sum, { data }) => sum + data.length + 200, 50 * marks.length);
+}
+
+/** Returns the times of the slice that follows `head` with these marks. */
+export function timesAfter(
+  head: HeaderFields,
+  marks: readonly TimeMark[],
+): Pick<HeaderFields, 'time_ms' | 'complete_ms'> {
+  const time_ms = marks.at(-1)?.timeMs ?? head.time_ms;
+  const completeMs = marks.findLast(({ isLate }) => !isLate)?.timeMs ?? reachOf(head);
+  return { time_ms, complete_ms: completeMs < time_ms ? completeMs : undefined };
 }
 
 /**
