@@ -125,7 +125,9 @@ describe('the check of the objects', () => {
     const { store, catalog } = await newArchive();
     await fault(store);
     const { faults, damaged } = await checkObjects(store, catalog, { readFrom: 1 }, signal);
-    expect(faults).toEqual([{ object: expect.any(String), reason: expect.stringContaining(reason) }]);
+    expect(faults).toEqual([
+      { object: expect.any(String), reason: expect.stringContaining(reason) },
+    ]);
     const recorded = withHead(catalog, { damaged });
     expect(claimed(recorded)).toBe(periods);
     expect(currentBase(recorded) !== undefined).toBe(periods.endsWith('-12'));
@@ -181,14 +183,27 @@ describe('retention', () => {
   test('does not rely on a damaged base', async () => {
     const damaged = [{ first: 5, last: 5, intact_ms: 5_000, only_base: true as const }];
     const { store, catalog } = await newArchive(() => ({ damaged }));
-    expect(await findOldestNeeded(store, catalog, { ownMs: 6_000, storeMs: 6_000 }, signal)).toBe(1);
+    expect(await findOldestNeeded(store, catalog, { ownMs: 6_000, storeMs: 6_000 }, signal)).toBe(
+      1,
+    );
+  });
+
+  test('keeps the slices of a later base that begins earlier', async () => {
+    const { store, catalog } = await newArchive();
+    const bases = catalog.bases.map(each =>
+      each.announcer === 9 ? { ...each, firstSlice: 3 } : each,
+    );
+    const cutoffs = { ownMs: 6_000, storeMs: 6_000 };
+    expect(await findOldestNeeded(store, { ...catalog, bases }, cutoffs, signal)).toBe(3);
   });
 
   test('deletes the bases first, and everything from the oldest on', async () => {
     const { store } = await newArchive();
     await deleteBefore(store, { oldest: 9, storeMs: 9_500 }, signal);
     expect(store.requests.filter(request => request.startsWith('delete'))).toEqual(
-      [baseAt(1), baseAt(5), ...[1, 2, 3, 4, 5, 6, 7, 8].map(sliceName)].map(name => `delete ${name}`),
+      [baseAt(1), baseAt(5), ...[1, 2, 3, 4, 5, 6, 7, 8].map(sliceName)].map(
+        name => `delete ${name}`,
+      ),
     );
   });
 

@@ -24,8 +24,8 @@ export interface Boundary extends Pick<Cutoffs, 'storeMs'> {
 }
 
 /**
- * Returns the first slice that the newest expired base needs, since that base restores the oldest moment
- * within the retention. Returns undefined if no base has expired.
+ * Returns the first slice that the newest expired base or a later one needs, since that base restores the
+ * oldest moment within the retention. Returns undefined if no base has expired.
  *
  * @param proven a catalog whose objects have just been checked
  */
@@ -35,12 +35,15 @@ export async function findOldestNeeded(
   { ownMs, storeMs }: Cutoffs,
   signal: AbortSignal,
 ): Promise<number | undefined> {
-  const expired = intactBases(proven).filter(({ timeMs }) => timeMs < ownMs);
+  const bases = intactBases(proven);
+  const expired = bases.filter(({ timeMs }) => timeMs < ownMs);
   if (expired.length === 0) return undefined;
   const listed = await listBases(store, signal);
   const old = listed.filter(({ storedMs, isDeleted }) => storedMs < storeMs && !isDeleted);
   const names = new Set(old.map(({ name }) => name));
-  return expired.findLast(base => names.has(baseName(base)))?.firstSlice;
+  const newest = expired.findLast(base => names.has(baseName(base)));
+  // A `firstSlice` may be earlier than necessary, and so earlier than that of the base before it.
+  return newest && Math.min(...bases.slice(bases.indexOf(newest)).map(each => each.firstSlice));
 }
 
 /**
