@@ -1,22 +1,18 @@
 import { join } from 'node:path';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
-import { startTask, withTask } from '../../base/tasks.ts';
-import { pause } from '../../base/util/pause.ts';
+import { withTask } from '../../base/tasks.ts';
 import { required } from '../../base/util/required.ts';
-import { formatTime } from '../../base/util/units.ts';
 import { VERSION } from '../../base/version.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { readHeader as readRevision } from '../../etcd/client/header.ts';
+import { readHeader } from '../../etcd/client/header.ts';
 import { periodsOf } from '../../history/archive/catalog.ts';
 import type { SliceHeader } from '../../history/archive/format/header.ts';
 import type { Identity } from '../../history/archive/format/keys.ts';
 import { identitiesFor } from '../../history/archive/format/slice.ts';
-import { findNewestSlice, readHeader } from '../../history/archive/objects.ts';
 import { type Archive, readArchive } from '../../history/archive/read/archived-timelines.ts';
 import { listLocalTimelines } from '../../history/archive/ship/local.ts';
-import { REST_MS } from '../../history/archive/ship/session.ts';
 import type { Store } from '../../history/archive/stores/store.ts';
 import { checkObjects, firstUnproven } from '../../history/archive/upkeep/check-objects.ts';
 import { currentBase } from '../../history/archive/upkeep/damage.ts';
@@ -25,7 +21,6 @@ import { storedTimeline } from '../../history/replay/stored-timeline.ts';
 import type { Timeline } from '../../history/replay/timeline.ts';
 import type { Workspace } from '../../history/replay/workspace.ts';
 import { restore } from '../../history/restore/restore.ts';
-import { STALE_SECONDS } from '../../server/status/archive.ts';
 import { compareWithPrimary } from '../proof/compare.ts';
 import {
   type ArchiveReport,
@@ -34,8 +29,7 @@ import {
   type ProblemKind,
   resultAfter,
 } from './report.ts';
-
-const POLL_MS = 1_000;
+import { whyStale } from './staleness.ts';
 
 export interface ArchiveCheckOptions {
   readonly store: Store;
@@ -105,7 +99,7 @@ class ArchiveCheck {
 
   async #readRevision(client: EtcdClient): Promise<true> {
     const key = utf8ToByteString(this.#context.config.checkpointPrefix);
-    this.evidence.primary_revision = (await readRevision(client, key)).revision;
+    this.evidence.primary_revision = (await readHeader(client, key)).revision;
     return true;
   }
 
@@ -175,28 +169,13 @@ class ArchiveCheck {
     for (const { reason } of objects.faults) this.#add('damaged', 'ARCHIVE_DAMAGED', reason);
   }
 
-  /** An archive that lacks writes must get another slice, and even one at rest must have a recent one. */
   async #requireProgress(head: SliceHeader): Promise<void> {
     const { store, waitMs } = this.#options;
     const { primary_revision = 0, restored } = this.evidence;
-    const isBehind = primary_revision > (restored?.revision ?? 0);
+    const lacks = primary_revision > (restored?.revision ?? 0) ? primary_revision : undefined;
     const intervalMs = this.#context.config.archiveInterval * 1_000;
-    const maxAgeMs = Math.max(intervalMs, isBehind ? 0 : REST_MS) + STALE_SECONDS * 1_000;
-    const isFresh = ({ number, time_ms }: SliceHeader): boolean =>
-      Date.now() - time_ms <= maxAgeMs && (!isBehind || number > head.number);
-    const dueMs = intervalMs + Math.min(waitMs, STALE_SECONDS * 1_000);
-    const untilMs = performance.now() + (isBehind ? dueMs : 0);
-    using _ = startTask("waiting for the archive's next slice");
-    for (let newest = head; !isFresh(newest);) {
-      if (performance.now() >= untilMs) {
-        const lacks = isBehind ? `, and lacks the primary's revision ${primary_revision}` : '';
-        const text = `the archive is stale: it ends at ${formatTime(new Date(newest.time_ms).toISOString())}${lacks}. Run \`etcd-syncer status\` beside its service to see why`;
-        return this.#add('stale', 'ARCHIVE_PROOF', text);
-      }
-      await pause(POLL_MS, this.#signal);
-      const found = await findNewestSlice(store, newest.number, this.#signal);
-      if (found !== undefined) newest = await readHeader(store, found.number, this.#signal);
-    }
+    const text = await whyStale(store, head, { lacks, intervalMs, waitMs }, this.#signal);
+    if (text !== undefined) this.#add('stale', 'ARCHIVE_PROOF', text);
   }
 
   async #try<T>(step: () => Promise<T>): Promise<T | undefined> {
