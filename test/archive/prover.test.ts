@@ -128,6 +128,17 @@ test('a difference ends the timeline, and only its proven part is still claimed'
   expect([comparisons, host.head?.timeline]).toEqual([3, 2]);
 });
 
+test('a repair that the shipper has forgotten is requested again', async () => {
+  const { host, prover } = await proven();
+  await writeSlices(host, 2);
+  vi.spyOn(host.shipper, 'beginAgain').mockResolvedValueOnce();
+  outcome = 'differs';
+  await runUntil(() => prover.problem);
+  outcome = 'equal';
+  await runUntil(() => prover.problem === undefined);
+  expect(host.head?.timeline).toBe(2);
+});
+
 test('a damaged slice is reported once, and stays out of the periods after a restart', async () => {
   const { host, prover, stop } = await proven();
   await writeSlices(host, 3);

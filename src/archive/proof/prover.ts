@@ -65,8 +65,6 @@ export class Prover {
   readonly #periodMs: number;
   #problem: ArchiveProblem | undefined;
   #databaseBytes = 0;
-  /** The timeline that the shipper has been told to end. */
-  #abandoned = 0;
   #failures = 0;
   // These times are on the monotonic clock.
   #passed: { readonly timeline: number; readonly atMs: number } | undefined;
@@ -87,8 +85,7 @@ export class Prover {
   run(signal: AbortSignal): Promise<void> {
     const attempt = (): Promise<void> =>
       this.#doDueWork(signal).catch((cause: unknown) => {
-        this.#failures += 1;
-        this.#retryAtMs = performance.now() + backoffMs(this.#failures, RETRIES);
+        this.#backOff();
         // The shipper reports why it has stopped.
         if (!signal.aborted && this.#view !== undefined) this.#report(toProofError(cause));
       });
@@ -111,19 +108,23 @@ export class Prover {
 
   async #doDueWork(signal: AbortSignal): Promise<void> {
     const [view, nowMs] = [this.#view, performance.now()];
-    if (view === undefined || view.head.timeline === this.#abandoned || nowMs < this.#retryAtMs)
-      return;
+    if (view === undefined || nowMs < this.#retryAtMs) return;
     const base = currentBase(view.catalog);
     if (base === undefined) {
       await this.#options.shipper.beginAgain(signal);
-      this.#abandoned = view.head.timeline;
-      return;
+      // A shipper whose session ends before the new timeline has begun must be told again.
+      return this.#backOff();
     }
     const isDue = isProofDue(this.#proofAgeMs(view), this.#backlog(view, base), this.#periodMs);
     if (!isDue || nowMs < this.#faultShownUntilMs || !this.#isFollowing) return;
     const boundary = await this.#prove(base, signal);
     this.#failures = 0;
     if (boundary !== undefined) await this.#deleteBefore(boundary, signal);
+  }
+
+  #backOff(): void {
+    this.#failures += 1;
+    this.#retryAtMs = performance.now() + backoffMs(this.#failures, RETRIES);
   }
 
   #proofAgeMs({ catalog, head }: View): number {

@@ -97,7 +97,7 @@ export class Session {
   }
 
   get progress(): Progress | undefined {
-    return this.#shipping?.progress;
+    return this.#isHeadSound ? this.#shipping?.progress : undefined;
   }
 
   /** The size of the entries that this session has shipped since the latest base. */
