@@ -1,4 +1,5 @@
-import { readUnlessLonger } from '../../base/util/read-at-most.ts';
+import { createHash } from 'node:crypto';
+import { startTask } from '../../base/tasks.ts';
 import { damagedObject } from './format/errors.ts';
 import { decodeHeader, MAX_HEADER_BYTES, type SliceHeader } from './format/header.ts';
 import {
@@ -20,6 +21,8 @@ const MAX_BASES = 100_000;
 /** A short listing that reaches the end saves the last steps of a search. */
 const PAGE = 16;
 
+export type Announcement = NonNullable<SliceHeader['base']>;
+
 export interface ListedBase extends ArchivedBase, StoredObject {}
 
 export interface ListedSlice extends StoredObject {
@@ -32,7 +35,8 @@ export async function readHeader(
   number: number,
   signal: AbortSignal,
 ): Promise<SliceHeader> {
-  return decodeHeader(number, await readObject(store, sliceName(number), signal, MAX_HEADER_BYTES));
+  const chunks = chunksOf(store, sliceName(number), signal, { firstBytes: MAX_HEADER_BYTES });
+  return decodeHeader(number, Buffer.concat(await Array.fromAsync(chunks)));
 }
 
 /** Throws ARCHIVE_DAMAGED, also if the slice is missing. */
@@ -41,7 +45,44 @@ export async function readSlice(
   number: number,
   signal: AbortSignal,
 ): Promise<SealedSlice> {
-  return verifySlice(number, await readObject(store, sliceName(number), signal));
+  const chunks = chunksOf(store, sliceName(number), signal);
+  return verifySlice(number, Buffer.concat(await Array.fromAsync(chunks)));
+}
+
+/** Yields a base as it is stored. Throws ARCHIVE_DAMAGED, at the latest at its end, unless it is the announced one. */
+export async function* readBase(
+  store: Store,
+  { name, bytes, sha256 }: Announcement,
+  signal: AbortSignal,
+): AsyncGenerator<Buffer> {
+  using task = startTask('downloading a base', 'bytes', bytes);
+  const hash = createHash('sha256');
+  for await (const chunk of chunksOf(store, name, signal, { maxBytes: bytes })) {
+    hash.update(chunk);
+    task.advance(chunk.length);
+    yield chunk;
+  }
+  if (task.done < bytes) throw damagedObject(name, 'is truncated');
+  if (hash.digest('hex') !== sha256)
+    throw damagedObject(name, 'has been altered: its checksum does not match');
+}
+
+/** Throws ARCHIVE_DAMAGED if the object is missing, or larger than `maxBytes`. That defaults to any slice's. */
+export async function* chunksOf(
+  store: Store,
+  name: string,
+  signal: AbortSignal,
+  limits: { readonly firstBytes?: number; readonly maxBytes?: number } = {},
+): AsyncGenerator<Buffer> {
+  const { firstBytes, maxBytes = MAX_HEADER_BYTES + MAX_SLICE_BYTES } = limits;
+  const body = await store.read(name, signal, firstBytes);
+  if (body === undefined) throw damagedObject(name, 'is missing');
+  let bytes = 0;
+  for await (const chunk of body) {
+    bytes += chunk.length;
+    if (bytes > maxBytes) throw damagedObject(name, `has more than ${maxBytes} bytes`);
+    yield chunk;
+  }
 }
 
 /** Oldest first. */
@@ -125,17 +166,4 @@ async function listPage(
     if (isEnd || slices.length > 0) return { last: slices.at(-1), isEnd };
     after = page.at(-1)?.name ?? after;
   }
-}
-
-async function readObject(
-  store: Store,
-  name: string,
-  signal: AbortSignal,
-  maxBytes?: number,
-): Promise<Buffer> {
-  const body = await store.read(name, signal, maxBytes);
-  if (body === undefined) throw damagedObject(name, 'is missing');
-  const bytes = await readUnlessLonger(body, MAX_HEADER_BYTES + MAX_SLICE_BYTES);
-  if (bytes === undefined) throw damagedObject(name, 'is larger than any slice');
-  return bytes;
 }

@@ -1,5 +1,7 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { zstdCompressSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { periodsOf, readCatalog } from '../../../src/history/archive/catalog.ts';
@@ -14,7 +16,7 @@ import { restore } from '../../../src/history/restore/restore.ts';
 import { ALWAYS, type Selection } from '../../../src/history/selection.ts';
 import { put, Recording } from '../recording.ts';
 import { newFolder, signal } from './store-contract.ts';
-import { identities, iso, minute, WrittenArchive } from './written-archive.ts';
+import { identities, iso, minute, recipient, WrittenArchive } from './written-archive.ts';
 
 const LATEST: Target = { kind: 'revision', at: Number.POSITIVE_INFINITY };
 const at = (count: number): Target => ({ kind: 'time', at: minute(count) });
@@ -26,6 +28,15 @@ const FAULTS = [
   ['is truncated', (bytes: Buffer) => bytes.subarray(0, -9)],
   ['has been altered', flipLast],
 ] as const;
+
+/** Like a network, which delivers an object's end after its start has been processed. */
+async function* slowly(body: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  for await (const chunk of body) {
+    yield chunk.subarray(0, -1);
+    await sleep(100);
+    yield chunk.subarray(-1);
+  }
+}
 
 async function open({ store }: WrittenArchive, keys: readonly Identity[] = identities) {
   const dir = await newFolder();
@@ -117,7 +128,7 @@ describe('a restore', () => {
 
   test('reads each object once, and joined slices instead of their parts', async () => {
     const archive = await simple(1_090, { recipients: [] });
-    expect(await indexAt(archive, 1_089.5)).toBe(1_089);
+    expect((await restored(archive, at(1_089.5), [])).index).toBe(1_089);
     expect(slicesRead(archive)).toEqual([1_024, 1_056, 1_088, 1_089]);
   }, 60_000);
 
@@ -322,6 +333,31 @@ describe('a foreign object', () => {
     await Object.assign(archive, { recipients: [] }).begin(12);
     expect(await refusal(archive, LATEST)).toContain('may be forged');
     expect((await restored(archive, LATEST, [])).index).toBe(12);
+  });
+
+  test('without encryption is refused, also if it declares the rest expired', async () => {
+    const archive = await simple(9);
+    await Object.assign(archive, { recipients: [], fields: { oldest: 10 } }).begin(12);
+    expect(await refusal(archive, LATEST)).toContain('may be forged');
+  });
+
+  test('without encryption is read if encryption began later', async () => {
+    const archive = await simple(5, { recipients: [] });
+    await Object.assign(archive, { recipients: [recipient] }).begin(8);
+    expect(await indexAt(archive, 4)).toBe(4);
+  });
+
+  test('in place of a base is refused, also if its data ends before the object', async () => {
+    const archive = await simple(3, { recipients: [] });
+    const name = archive.bases[0] ?? '';
+    const { length } = archive.bytesOf(name);
+    archive.alter(name, () => Buffer.concat([zstdCompressSync('another database')], length));
+    const read = archive.store.read.bind(archive.store);
+    archive.store.read = async (...request) => {
+      const body = await read(...request);
+      return body && request[0] === name ? slowly(body) : body;
+    };
+    expect(await refusal(archive, LATEST, [])).toMatch(/^ARCHIVE_DAMAGED: .*altered/);
   });
 });
 

@@ -40,10 +40,9 @@ export async function* unseal(
   let bytes = 0;
   try {
     const compressed = identities.length === 0 ? sealed : await decrypt(sealed, identities);
-    for await (const chunk of compose(
-      compressed,
-      createZstdDecompress({ chunkSize: CHUNK_BYTES }),
-    )) {
+    // Otherwise it would stop reading at the first junk, before a checksum has been verified.
+    const zstd = createZstdDecompress({ chunkSize: CHUNK_BYTES, rejectGarbageAfterEnd: true });
+    for await (const chunk of compose(compressed, zstd)) {
       bytes += chunk.length;
       if (bytes > maxBytes)
         throw damagedObject(name, `has more than the expected ${maxBytes} bytes`);

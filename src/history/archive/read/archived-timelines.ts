@@ -52,20 +52,27 @@ async function authenticate(
   slice: SealedSlice,
   identities: readonly Identity[],
 ): Promise<SliceHeader> {
-  const { keys } = slice.header;
-  const canOpen = keys.length === 0 || identities.some(each => keys.includes(each.fingerprint));
-  if (canOpen) await openSlice(slice, identities);
+  if (canOpen(slice.header, identities)) await openSlice(slice, identities);
   return slice.header;
 }
 
-/** Anyone who can write to the store can add a timeline that is not encrypted. */
+/**
+ * Anyone who can write to the store can add a timeline that is not encrypted, and can declare the
+ * others expired. So a reader with a key accepts one only from before the encryption began.
+ */
 function requireKey(
   { ends }: StoredCatalog,
   end: SliceHeader,
   identities: readonly Identity[],
 ): void {
   if (identitiesFor(end, identities).length > 0 || identities.length === 0) return;
-  if (!ends.some(({ number, keys }) => number < end.number && keys.length > 0)) return;
-  const text = `timeline ${end.timeline} is not encrypted, unlike earlier ones, so it may be forged. If the service has had --archive-unencrypted, leave out --archive-identity. Otherwise choose an earlier one with --timeline`;
+  const encrypted = ends.filter(({ keys }) => keys.length > 0);
+  const isLater = ({ number }: SliceHeader): boolean => number > end.number;
+  if (encrypted.every(isLater) && encrypted.some(each => canOpen(each, identities))) return;
+  const text = `timeline ${end.timeline} is not encrypted, so it may be forged. If the service has had --archive-unencrypted, leave out --archive-identity. Otherwise read the archive as it was earlier, with --archive-as-of`;
   throw new SyncerError('ARCHIVE_KEY', text);
+}
+
+function canOpen({ keys }: SliceHeader, identities: readonly Identity[]): boolean {
+  return keys.length === 0 || identities.some(({ fingerprint }) => keys.includes(fingerprint));
 }

@@ -12,9 +12,8 @@ import {
 import { damagedObject, orDamage } from '../format/errors.ts';
 import { reachOf, type SliceHeader } from '../format/header.ts';
 import { type ArchivedBase, baseName, sliceName } from '../format/names.ts';
-import { readHeader } from '../objects.ts';
+import { type Announcement, readHeader } from '../objects.ts';
 import type { Store } from '../stores/store.ts';
-import type { Announcement } from './downloads.ts';
 
 /* Finds out what can be restored, from names and headers. None of this needs the key. */
 

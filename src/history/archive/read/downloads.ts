@@ -1,19 +1,14 @@
-import { createHash } from 'node:crypto';
 import { mkdtemp, open, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { startTask } from '../../../base/tasks.ts';
 import { writeAll } from '../../../base/util/files.ts';
 import { readAhead } from '../../../base/util/read-ahead.ts';
 import type { Workspace } from '../../replay/workspace.ts';
-import { damagedObject } from '../format/errors.ts';
-import { MAX_HEADER_BYTES, type SliceHeader } from '../format/header.ts';
 import type { Identity } from '../format/keys.ts';
 import { sliceName } from '../format/names.ts';
 import { unseal } from '../format/seal.ts';
-import { MAX_SLICE_BYTES, type SealedSlice, verifySlice } from '../format/slice.ts';
+import { type SealedSlice, verifySlice } from '../format/slice.ts';
+import { type Announcement, chunksOf, readBase } from '../objects.ts';
 import type { Store } from '../stores/store.ts';
-
-export type Announcement = NonNullable<SliceHeader['base']>;
 
 /** Keeps objects in a workspace, because a command reads the same entries several times. */
 export class Downloads {
@@ -48,7 +43,7 @@ export class Downloads {
     const { name, database_bytes: maxBytes } = announced;
     return this.#once(name, async path => {
       await this.#workspace.requireSpace(maxBytes);
-      await using sealed = verified(this.#chunks(name, announced.bytes), announced);
+      await using sealed = readBase(this.#store, announced, this.#workspace.signal);
       await writeFile(path, unseal(sealed, { name, identities, maxBytes }));
     });
   }
@@ -57,7 +52,7 @@ export class Downloads {
     const name = sliceName(number);
     return this.#once(name, async path => {
       await this.#workspace.keepSpace();
-      await writeFile(path, this.#chunks(name, MAX_HEADER_BYTES + MAX_SLICE_BYTES));
+      await writeFile(path, chunksOf(this.#store, name, this.#workspace.signal));
     });
   }
 
@@ -74,33 +69,6 @@ export class Downloads {
       }
     });
   }
-
-  async *#chunks(name: string, maxBytes: number): AsyncGenerator<Buffer> {
-    const body = await this.#store.read(name, this.#workspace.signal);
-    if (body === undefined) throw damagedObject(name, 'is missing');
-    let bytes = 0;
-    for await (const chunk of body) {
-      bytes += chunk.length;
-      if (bytes > maxBytes) throw damagedObject(name, `has more than ${maxBytes} bytes`);
-      yield chunk;
-    }
-  }
-}
-
-async function* verified(
-  chunks: AsyncIterable<Buffer>,
-  { name, bytes, sha256 }: Announcement,
-): AsyncGenerator<Buffer> {
-  using task = startTask('downloading a base', 'bytes', bytes);
-  const hash = createHash('sha256');
-  for await (const chunk of chunks) {
-    hash.update(chunk);
-    task.advance(chunk.length);
-    yield chunk;
-  }
-  if (task.done < bytes) throw damagedObject(name, 'is truncated');
-  if (hash.digest('hex') !== sha256)
-    throw damagedObject(name, 'has been altered: its checksum does not match');
 }
 
 async function writeFile(path: string, chunks: AsyncIterable<Buffer>): Promise<void> {

@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto';
 import { pMapIterable } from 'p-map';
 import { SyncerError } from '../../../base/errors/errors.ts';
 import { startTask } from '../../../base/tasks.ts';
@@ -7,7 +6,7 @@ import type { Catalog } from '../catalog.ts';
 import { damagedObject, orDamage } from '../format/errors.ts';
 import type { Damage, SliceHeader } from '../format/header.ts';
 import { type ArchivedBase, baseName, sliceName } from '../format/names.ts';
-import { listBases, listSlices, readHeader, readSlice } from '../objects.ts';
+import { listBases, listSlices, readBase, readHeader, readSlice } from '../objects.ts';
 import type { Store } from '../stores/store.ts';
 import { hasDamagedSlice, intactBases, provenBase, withDamage } from './damage.ts';
 
@@ -158,42 +157,29 @@ class ObjectCheck {
     const sizes = new Map(listed.map(({ name, bytes }) => [name, bytes]));
     for (const base of intactBases(this.#catalog)) {
       const { announcer, timeMs } = base;
-      const name = baseName(base);
-      const reason = await this.#whyBroken(base, sizes.get(name), announcer >= readFrom);
-      if (reason === undefined) continue;
-      const damage: Damage = { first: announcer, last: announcer, intact_ms: timeMs };
-      this.#add(damagedObject(name, reason), { ...damage, only_base: true });
+      const error = await orDamage(this.#checkBase(base, sizes, announcer >= readFrom));
+      if (error instanceof SyncerError)
+        this.#add(error, { first: announcer, last: announcer, intact_ms: timeMs, only_base: true });
     }
   }
 
-  async #whyBroken(
-    base: ArchivedBase,
-    listedBytes: number | undefined,
-    reads: boolean,
-  ): Promise<string | undefined> {
-    if (listedBytes === undefined) return 'is missing';
-    this.#counts.bases_listed += 1;
+  /** Throws ARCHIVE_DAMAGED. */
+  async #checkBase(base: ArchivedBase, sizes: Map<string, number>, reads: boolean): Promise<void> {
     const name = baseName(base);
+    const bytes = sizes.get(name);
+    if (bytes === undefined) throw damagedObject(name, 'is missing');
+    this.#counts.bases_listed += 1;
     const announcer = await this.#headerOf(base.announcer);
     // The damage to that slice rules the base out.
-    if (announcer === undefined) return undefined;
-    if (announcer.base?.name !== name) return `is not announced by ${sliceName(base.announcer)}`;
-    const { bytes, sha256 } = announcer.base;
-    if (listedBytes !== bytes) return `has ${listedBytes} bytes instead of ${bytes}`;
-    if (!reads || (await this.#checksumOf(name, bytes)) === sha256) return undefined;
-    return 'has been altered: its checksum does not match';
-  }
-
-  async #checksumOf(name: string, bytes: number): Promise<string> {
-    using task = startTask("checking the archive's base", 'bytes', bytes);
-    const hash = createHash('sha256');
-    for await (const chunk of (await this.#store.read(name, this.#signal, bytes + 1)) ?? []) {
-      hash.update(chunk);
-      task.advance(chunk.length);
-      this.#counts.bytes_read += chunk.length;
-    }
+    if (announcer === undefined) return;
+    if (announcer.base?.name !== name)
+      throw damagedObject(name, `is not announced by ${sliceName(base.announcer)}`);
+    if (bytes !== announcer.base.bytes)
+      throw damagedObject(name, `has ${bytes} bytes instead of ${announcer.base.bytes}`);
+    if (!reads) return;
     this.#counts.bases_read += 1;
-    return hash.digest('hex');
+    for await (const chunk of readBase(this.#store, announcer.base, this.#signal))
+      this.#counts.bytes_read += chunk.length;
   }
 
   /** Returns undefined if the slice has expired or is damaged. New damage is recorded. */
