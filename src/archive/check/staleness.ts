@@ -1,9 +1,9 @@
 import { startTask } from '../../base/tasks.ts';
 import { pause } from '../../base/util/pause.ts';
 import { formatTime } from '../../base/util/units.ts';
-import type { SliceHeader } from '../../history/archive/format/header.ts';
+import { reachOf, type SliceHeader } from '../../history/archive/format/header.ts';
 import { findNewestSlice, readHeader } from '../../history/archive/objects.ts';
-import { REST_MS } from '../../history/archive/ship/session.ts';
+import { REST_MS } from '../../history/archive/ship/shipping.ts';
 import type { Store } from '../../history/archive/stores/store.ts';
 import { STALE_SECONDS } from '../../server/status/archive.ts';
 
@@ -31,8 +31,8 @@ export async function whyStale(
 ): Promise<string | undefined> {
   const isBehind = lacks !== undefined;
   const maxAgeMs = Math.max(intervalMs, isBehind ? 0 : REST_MS) + STALE_MS;
-  const isFresh = ({ number, time_ms }: SliceHeader): boolean =>
-    Date.now() - time_ms <= maxAgeMs && (!isBehind || number > head.number);
+  const isFresh = (slice: SliceHeader): boolean =>
+    Date.now() - reachOf(slice) <= maxAgeMs && (!isBehind || slice.number > head.number);
   const untilMs = performance.now() + (isBehind ? intervalMs + Math.min(waitMs, STALE_MS) : 0);
   using _ = startTask("waiting for the archive's next slice");
   for (let newest = head; ; await pause(POLL_MS, signal)) {
@@ -40,7 +40,7 @@ export async function whyStale(
     if (found !== undefined) newest = await readHeader(store, found.number, signal);
     if (isFresh(newest)) return undefined;
     if (performance.now() < untilMs) continue;
-    const end = formatTime(new Date(newest.time_ms).toISOString());
+    const end = formatTime(new Date(reachOf(newest)).toISOString());
     const missing = isBehind ? `, and lacks the primary's revision ${lacks}` : '';
     return `the archive is stale: it ends at ${end}${missing}. Run \`etcd-syncer status\` beside its service to see why`;
   }

@@ -40,8 +40,6 @@ export interface RecordingResources extends WatchedCluster {
 /** Fills a journal from one connection: with a base if it needs one, and then until a failure or a gap. */
 export class Recording {
   readonly queries: SourceQueries;
-  /** The source's revision at the last contact. */
-  sourceRevision: number | undefined;
   /** True once it has asked the source for a base. */
   hasDownloaded = false;
   readonly #resources: RecordingResources;
@@ -188,9 +186,7 @@ export class Recording {
   /** Resolves when the journal has all that the source had at the call. */
   async #catchUp(feed: WatchFeed): Promise<void> {
     const askedMs = performance.now();
-    const revision = await this.#history.check();
-    this.sourceRevision = revision;
-    await feed.waitForLog(revision);
+    await feed.waitForLog(await this.#history.check());
     if (feed.isOpen) this.#resources.onCaughtUp(performance.now() - askedMs);
   }
 

@@ -29,8 +29,6 @@ export interface WatchRecorderOptions {
   readonly connect?: (options: ConnectOptions) => Promise<EtcdClient>;
   /** The cluster to record, even if another one was recorded last. Defaults to that one. */
   readonly clusterId?: bigint | undefined;
-  /** Takes the errors in place of `context.errors`. */
-  readonly onError?: (error: SyncerError) => void;
 }
 
 export interface WatchRecorderStatus {
@@ -38,9 +36,6 @@ export interface WatchRecorderStatus {
   readonly clusterId: bigint | undefined;
   /** The last one recorded. */
   readonly revision: number | undefined;
-  readonly sourceRevision: number | undefined;
-  readonly version: string | undefined;
-  readonly endpoint: string | undefined;
   readonly silentMs: number | undefined;
   /** The last failure, until the recorder has caught up again. */
   readonly problem: { readonly code: string; readonly text: string } | undefined;
@@ -63,14 +58,11 @@ export class WatchRecorder {
   }
 
   get status(): WatchRecorderStatus {
-    const { recording, journal, client } = this.#latest ?? {};
+    const { recording, journal } = this.#latest ?? {};
     return {
       connected: recording?.isWatching === true,
       clusterId: this.#clusterId,
       revision: journal?.last || undefined,
-      sourceRevision: recording?.sourceRevision,
-      version: recording?.queries.version,
-      endpoint: client?.endpoint,
       silentMs: recording?.queries.silentMs,
       problem: this.#problem && { code: this.#problem.code, text: this.#problem.message },
     };
@@ -108,8 +100,7 @@ export class WatchRecorder {
 
   readonly #onError = (error: SyncerError): void => {
     this.#problem = error;
-    if (this.#options.onError) this.#options.onError(error);
-    else this.#context.errors.record(error);
+    this.#context.errors.record(error);
   };
 
   #connect(clusterId?: bigint): Promise<EtcdClient> {

@@ -12,7 +12,7 @@ import type { SliceHeader } from '../format/header.ts';
 import type { Identity } from '../format/keys.ts';
 import { sliceName } from '../format/names.ts';
 import { identitiesFor } from '../format/slice.ts';
-import { Chain, type OpenSlice } from './chain.ts';
+import { ChainReader, type OpenSlice } from './chain-reader.ts';
 import type { AnnouncedBase, Outline } from './contents.ts';
 import type { Downloads } from './downloads.ts';
 import { SliceRun, withNearest } from './slice-run.ts';
@@ -54,7 +54,7 @@ class Parts {
   readonly #timeline: Timeline;
   readonly #outline: Outline;
   readonly #reading: Reading;
-  readonly #chain: Chain;
+  readonly #chain: ChainReader;
   readonly #runs = new Map<Base, SliceRun>();
   readonly #snapshots = new Map<Base, Promise<string>>();
 
@@ -62,7 +62,7 @@ class Parts {
     this.#timeline = timeline;
     this.#outline = outline;
     this.#reading = reading;
-    this.#chain = new Chain(outline.end, reading.downloads, reading.identities);
+    this.#chain = new ChainReader(outline.end, reading.downloads, reading.identities);
   }
 
   runOf(base: Base): SliceRun {

@@ -5,7 +5,7 @@ import type { SourceFacts } from '../../store/source-facts.ts';
 import { type TimeMark, TimeMarks } from '../../store/time-marks.ts';
 import { damagedObject, orDamage } from '../format/errors.ts';
 import { type ArchivedBase, sliceName } from '../format/names.ts';
-import type { Chain, OpenSlice } from './chain.ts';
+import type { ChainReader, OpenSlice } from './chain-reader.ts';
 
 export interface RunOptions {
   /** See `timeLimitOf`. */
@@ -21,13 +21,13 @@ export class SliceRun {
   /** These two grow as slices are read. */
   readonly marks = new TimeMarks();
   readonly readings: SourceFacts['readings'] = [];
-  readonly #chain: Chain;
+  readonly #chain: ChainReader;
   readonly #base: ArchivedBase;
   readonly #options: RunOptions;
   /** The first slice whose marks have not been read. */
   #unread: number;
 
-  constructor(chain: Chain, base: ArchivedBase, options: RunOptions) {
+  constructor(chain: ChainReader, base: ArchivedBase, options: RunOptions) {
     this.#chain = chain;
     this.#base = base;
     this.#options = options;

@@ -7,7 +7,7 @@ import { orDamage } from '../format/errors.ts';
 import type { HeaderFields, SliceHeader } from '../format/header.ts';
 import { type ArchivedBase, baseName, parseBaseName } from '../format/names.ts';
 import { readHeader } from '../objects.ts';
-import type { Chain } from './chain.ts';
+import type { ChainWriter } from './chain-writer.ts';
 import type { ShipperOptions } from './options.ts';
 import type { SealedFile, Spool } from './spool.ts';
 
@@ -34,7 +34,7 @@ export function announcementOf(base: ArchivedBase, sealed: SealedFile): HeaderFi
 /** Seals and uploads a session's bases, while its slices keep flowing. */
 export class Bases {
   readonly #options: ShipperOptions;
-  readonly #chain: Chain;
+  readonly #chain: ChainWriter;
   readonly #spool: Spool;
   readonly #announce: Announce;
   readonly #signal: AbortSignal;
@@ -46,7 +46,7 @@ export class Bases {
 
   constructor(
     options: ShipperOptions,
-    chain: Chain,
+    chain: ChainWriter,
     spool: Spool,
     announce: Announce,
     signal: AbortSignal,

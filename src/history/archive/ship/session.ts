@@ -1,88 +1,56 @@
-import { SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
+import { SyncerError } from '../../../base/errors/errors.ts';
 import { orAborted } from '../../../base/util/or-aborted.ts';
 import { required } from '../../../base/util/required.ts';
 import { SerialQueue } from '../../../base/util/serial-queue.ts';
 import type { Base } from '../../store/layout.ts';
-import { type SourceFacts, trustedUpTo } from '../../store/source-facts.ts';
+import { trustedUpTo } from '../../store/source-facts.ts';
 import type { Catalog, StoredCatalog } from '../catalog.ts';
-import type { HeaderFields, SliceHeader } from '../format/header.ts';
+import type { SliceHeader } from '../format/header.ts';
 import { fingerprintOf } from '../format/keys.ts';
 import type { ArchivedBase } from '../format/names.ts';
 import { probeStore } from '../stores/probe.ts';
 import { Admission } from './admission.ts';
 import { announcementOf, Bases, type Snapshot } from './bases.ts';
-import { Chain } from './chain.ts';
+import { ChainWriter } from './chain-writer.ts';
 import { factsOf, type LocalTimeline, listLocalTimelines, writerOf } from './local.ts';
 import type { ActiveRole, ShipperOptions } from './options.ts';
-import { type Beginning, nextTimeline, switchoverMark } from './plan.ts';
+import { type Beginning, nextTimeline } from './plan.ts';
+import { type Findings, type Progress, Shipping } from './shipping.ts';
+import { Soundness } from './soundness.ts';
 import { type SealedFile, Spool } from './spool.ts';
-import { type Changes, sizeOfChanges, Tail } from './tail.ts';
-
-/** An empty slice shows that nothing has happened. Each also costs a read and a delete, later. */
-export const REST_MS = 240_000;
-/** A step that comes this much before the interval's end ships, since the next would be too late. */
-const EARLY_MS = 500;
-/** The archive is checked for having vanished after this many slices, or this long. */
-const CHECK = { slices: 32, ms: 20 * 60_000 };
-const NO_CHANGES: Changes = { marks: [], entries: [] };
-
-/** What the upkeep records in a header. Later headers repeat it. */
-export type Findings = Partial<Pick<HeaderFields, 'proven_ms' | 'oldest' | 'damaged'>>;
+import { NO_CHANGES } from './tail.ts';
 
 /** The data at the end of slice `header`, replayed from the local history. */
 export interface Replayed extends Snapshot, AsyncDisposable {}
 
-export interface Progress {
-  /** The last time at which the primary had nothing that the head's timeline lacks. */
-  readonly completeMs: number;
-  readonly isAtRest: boolean;
-}
-
-/** The shipping of one of the archive's timelines. */
-interface Shipping {
-  own: LocalTimeline;
-  readonly tail: Tail;
-  /** On the monotonic clock. */
-  sliceAtMs: number;
-  bytesSinceBase: number;
-  progress?: Progress;
-  /** One that the shipped entries have reached. */
-  revision: number;
-  /** A revision counts once a later mark has been shipped. */
-  sample: { readonly revision: number; readonly timeMs: number };
-}
-
 /**
- * Writes an archive from the moment that its catalog was read, until an error or a change of role. It
- * keeps nothing that the next session cannot find in the store and the data directory.
+ * Writes an archive from the moment that its catalog was read, until an error or a change of role. Each
+ * step continues the head's timeline (shipping.ts), or begins another.
  */
 export class Session {
   readonly #options: ShipperOptions;
   readonly #signal: AbortSignal;
-  readonly #chain: Chain;
+  readonly #chain: ChainWriter;
   readonly #spool: Spool;
   readonly #bases: Bases;
   readonly #admission: Admission;
+  readonly #soundness: Soundness;
   readonly #keys: string[];
   /** Slices are written one at a time, by `step` and for the upkeep. */
   readonly #turns = new SerialQueue();
   /** undefined if the head's timeline cannot be continued, or that is not known yet. */
   #shipping: Shipping | undefined;
-  /** A timeline that may be wrong or damaged. It is `waiting` while a better base is downloaded. */
-  #doubt: { readonly timeline: number; readonly state: 'waiting' | 'ended' } | undefined;
-  /** Why there is a gap after this timeline. */
-  #gap: { readonly timeline: number; readonly error: SyncerError } | undefined;
-  #checked = { number: 0, atMs: 0 };
 
   /** @param signal ends the session and its background work */
   constructor(options: ShipperOptions, catalog: StoredCatalog, signal: AbortSignal) {
     const { store, recipients, errors, spoolDir, root, runJob } = options;
     this.#options = options;
     this.#signal = signal;
-    this.#chain = new Chain(store, catalog, recipients, error => errors.report(error));
+    this.#chain = new ChainWriter(store, catalog, recipients, error => errors.report(error));
     this.#spool = new Spool(spoolDir, root, runJob);
     this.#bases = new Bases(options, this.#chain, this.#spool, this.#announce, signal);
     this.#admission = new Admission(options);
+    this.#soundness = new Soundness(options, this.#chain);
     this.#keys = recipients.map(fingerprintOf).sort();
   }
 
@@ -91,13 +59,11 @@ export class Session {
   }
 
   get problem(): SyncerError | undefined {
-    const isClosed = (this.#chain.bases[0]?.timeline ?? 0) > (this.#gap?.timeline ?? 0);
-    const gap = isClosed ? undefined : this.#gap?.error;
-    return this.#admission.refusal ?? this.#chain.failure ?? gap;
+    return this.#admission.refusal ?? this.#chain.failure ?? this.#soundness.gap;
   }
 
   get progress(): Progress | undefined {
-    return this.#isHeadSound ? this.#shipping?.progress : undefined;
+    return this.#sound?.progress;
   }
 
   /** The size of the entries that this session has shipped since the latest base. */
@@ -107,16 +73,8 @@ export class Session {
 
   /** @param stored a slice that the archive is known to have had */
   async open(stored: number): Promise<void> {
-    const { store } = this.#options;
-    const { head, nextNumber } = this.#chain;
-    if (head === undefined) await probeStore(store, this.#signal);
-    const text = `slices of the archive at ${store.url} have been deleted or damaged, so it begins again with a base`;
-    const damage =
-      Math.max(stored, nextNumber - 1) > (head?.number ?? 0)
-        ? new SyncerError('ARCHIVE_DAMAGED', text)
-        : await this.#chain.findDamage(head?.number ?? 0, this.#signal);
-    if (damage !== undefined) this.#endTimeline(damage);
-    this.#checked = { number: head?.number ?? 0, atMs: performance.now() };
+    if (this.#chain.head === undefined) await probeStore(this.#options.store, this.#signal);
+    await this.#soundness.checkAtStart(stored, this.#signal);
     await this.#bases.resume();
   }
 
@@ -128,18 +86,18 @@ export class Session {
   step(role: ActiveRole, isLast = false): Promise<boolean> {
     return this.#inTurn(async () => {
       // Under load, reading the files each second would cost more than the shipping.
-      if (!isLast && this.#shipping?.tail.hasEntries && !this.#isDue(this.#shipping)) return false;
+      if (!isLast && this.#sound?.tail.hasEntries && !this.#sound.isDue) return false;
       const timelines = await listLocalTimelines(this.#options.root);
       const { head } = this.#chain;
       const own = head && timelines.find(({ writer }) => writer === head.writer);
       const next = nextTimeline(timelines, own, role.primary);
-      this.#shipping = head && (await this.#follow(head, own, next));
-      const shipping = this.#shipping;
+      const shipping = head && (await this.#follow(head, own, next));
+      this.#shipping = shipping;
       if (shipping !== undefined) {
         const { tail } = shipping;
-        if (tail.hasMarks && (isLast || next || this.#isDue(shipping))) await this.#ship(shipping);
-        if (!this.#isHeadSound) return true;
-        if (next === undefined) noteProgress(shipping, role);
+        if (tail.hasMarks && (isLast || next || shipping.isDue)) await this.#ship(shipping);
+        if (!this.#soundness.isSound) return true;
+        if (next === undefined) shipping.noteProgress(role);
         if (tail.hasBacklog) return true;
         if (next === undefined && !isLast) await this.#maintain(shipping);
         if (next === undefined) return false;
@@ -158,7 +116,7 @@ export class Session {
 
   /** Replays the local history up to the head. */
   async replayShipped(signal: AbortSignal): Promise<Replayed> {
-    const [{ own }, header] = this.#requireShipping();
+    const { own, head: header } = this.#requireShipping();
     const file = await this.#spool.replay(own.dir, header.last, this.#withSession(signal));
     return { ...file, index: header.last, timeMs: header.time_ms, header };
   }
@@ -169,30 +127,20 @@ export class Session {
 
   async record(findings: Findings, signal: AbortSignal): Promise<void> {
     await orAborted(
-      this.#inTurn(() => this.#append(NO_CHANGES, findings)),
+      this.#inTurn(() => this.#requireShipping().append(NO_CHANGES, findings)),
       signal,
     );
   }
 
   async beginAgain(signal: AbortSignal): Promise<void> {
-    const [, { timeline }] = this.#requireShipping();
-    this.#doubt = { timeline, state: 'waiting' };
-    try {
-      await this.#options.history.downloadBase(this.#withSession(signal));
-      this.#doubt = { timeline, state: 'ended' };
-    } catch (error) {
-      if (this.#doubt.state === 'waiting') this.#doubt = undefined;
-      throw error;
-    }
+    this.#requireShipping();
+    const { history } = this.#options;
+    await this.#soundness.endAfter(() => history.downloadBase(this.#withSession(signal)));
   }
 
-  get #isHeadSound(): boolean {
-    return this.#doubt?.state !== 'ended' || this.#doubt.timeline !== this.#chain.head?.timeline;
-  }
-
-  #isDue({ tail, sliceAtMs }: Shipping): boolean {
-    const waitMs = tail.hasEntries ? this.#options.intervalMs - EARLY_MS : REST_MS;
-    return tail.hasBacklog || performance.now() - sliceAtMs >= waitMs;
+  /** undefined from the moment that the head's timeline has ended. */
+  get #sound(): Shipping | undefined {
+    return this.#soundness.isSound ? this.#shipping : undefined;
   }
 
   /** Reads the new marks of the head's timeline. Returns undefined if that cannot go on. */
@@ -203,61 +151,29 @@ export class Session {
   ): Promise<Shipping | undefined> {
     const isDropped = own ? (own.bases[0]?.index ?? 0) > head.last : this.#shipping !== undefined;
     const text = 'the local history was deleted before it was uploaded, so the archive has a gap';
-    if (isDropped) this.#noteGap(new SyncerError('HISTORY_SHORTENED', text));
+    if (isDropped) this.#soundness.noteGap(new SyncerError('HISTORY_SHORTENED', text));
     if (own === undefined || isDropped || own.lastIndex < head.last) return undefined;
     const hasSameKeys = head.keys.join() === this.#keys.join();
-    if (!this.#isHeadSound || !this.#bases.hasBase || !hasSameKeys) return undefined;
+    if (!this.#soundness.isSound || !this.#bases.hasBase || !hasSameKeys) return undefined;
     if (await this.#admission.hasWrongTimes(head, own)) return undefined;
 
-    const shipping = this.#shipping ?? {
-      own,
-      tail: new Tail(own.dir, head.last, head.time_ms),
-      sliceAtMs: performance.now() - this.#options.intervalMs,
-      bytesSinceBase: 0,
-      revision: 0,
-      sample: { revision: 0, timeMs: 0 },
-    };
-    shipping.own = own;
-    await shipping.tail.poll(own.times);
-    const end = switchoverMark(own, next);
-    if (end !== undefined && !shipping.tail.hasBacklog) shipping.tail.add(end);
+    const { intervalMs } = this.#options;
+    const shipping =
+      this.#shipping ?? new Shipping(this.#chain, { head, own }, intervalMs, this.#signal);
+    await shipping.poll(own, next);
     return shipping;
   }
 
   async #ship(shipping: Shipping): Promise<void> {
     const { own, tail } = shipping;
-    shipping.sliceAtMs = performance.now();
-    const changes = await tail.take().catch(this.#endIfDamaged);
+    const changes = await shipping.take().catch(this.#soundness.endIfDamaged);
     if (changes === undefined) return;
-    const facts = await this.#append(changes);
-    shipping.bytesSinceBase += sizeOfChanges(changes);
+    const facts = await shipping.append(changes);
     await this.#admission.expireConsent(tail.completeMs ?? 0);
     // After the self-check has found a wrong result, replication adds a snapshot to the history.
     const isTrusted = (base: Base | undefined): boolean =>
       base === undefined || trustedUpTo(facts, base.index) === Number.POSITIVE_INFINITY;
-    if (!isTrusted(this.#chain.bases[0]) && isTrusted(own.bases.at(-1))) this.#endTimeline();
-  }
-
-  /** Adds a slice to the head's timeline, and returns its facts. */
-  async #append(
-    changes: Changes,
-    fields: Findings & Pick<HeaderFields, 'base'> = {},
-  ): Promise<SourceFacts> {
-    const [{ own, revision }, head] = this.#requireShipping();
-    const last = head.last + changes.entries.length;
-    const base = own.bases.findLast(({ index }) => index <= last);
-    const facts = await factsOf(own);
-    const header = {
-      ...head,
-      after: head.last,
-      last,
-      time_ms: changes.marks.at(-1)?.timeMs ?? head.time_ms,
-      revision: Math.max(head.revision, base?.revision ?? 0, revision),
-      base: undefined,
-      ...fields,
-    };
-    await this.#chain.append(header, { facts, ...changes }, this.#signal);
-    return facts;
+    if (!isTrusted(this.#chain.bases[0]) && isTrusted(own.bases.at(-1))) this.#soundness.end();
   }
 
   readonly #announce = (
@@ -266,31 +182,22 @@ export class Session {
     firstSlice: number,
   ): Promise<ArchivedBase | undefined> =>
     this.#inTurn(async () => {
-      const [shipping, head] = this.#requireShipping();
+      const shipping = this.#requireShipping();
+      const { head } = shipping;
       const newest = this.#chain.bases.at(-1);
       // Readers take a timeline's bases to be in the order of their entries and times.
       if (head.timeline !== snapshot.header.timeline || snapshot.index < (newest?.index ?? 0))
         return undefined;
       const timeMs = Math.max(snapshot.timeMs, newest?.timeMs ?? 0);
       const base = this.#bases.describe({ ...snapshot, timeMs }, head, firstSlice);
-      shipping.revision = Math.max(shipping.revision, base.revision);
-      shipping.bytesSinceBase = 0;
-      await this.#append(NO_CHANGES, { base: announcementOf(base, sealed) });
+      await shipping.announce(announcementOf(base, sealed), base.revision);
       return base;
     });
 
-  async #maintain({ own }: Shipping): Promise<void> {
-    const [, head] = this.#requireShipping();
+  async #maintain({ own, head }: Shipping): Promise<void> {
     this.#admission.clear();
-    const { number, atMs } = this.#checked;
-    if (head.number - number >= CHECK.slices || performance.now() - atMs >= CHECK.ms) {
-      this.#checked = { number: head.number, atMs: performance.now() };
-      await this.#chain.requireBase(this.#signal);
-      // A store that has lost its newest objects still takes new ones, so an earlier head is read.
-      const damage = await this.#chain.findDamage(Math.max(number, head.began), this.#signal);
-      if (damage !== undefined) this.#endTimeline(damage);
-    }
-    if (this.#doubt?.timeline !== head.timeline) this.#bases.passOn(own.bases, head);
+    await this.#soundness.checkIfDue(head, this.#signal);
+    if (!this.#soundness.isDoubted) this.#bases.passOn(own.bases, head);
   }
 
   /** Returns true if a new timeline has begun. */
@@ -300,12 +207,12 @@ export class Session {
     role: ActiveRole,
   ): Promise<boolean> {
     const { head, catalog, nextNumber: began } = this.#chain;
-    const isHeadSound = this.#isHeadSound;
+    const isHeadSound = this.#soundness.isSound;
     const plan = await this.#admission.plan(head, { own, local, isHeadSound }, role);
     if (plan === undefined) return false;
-    const sealing = this.#sealFirst(local, plan);
     // After damage, the next attempt uses only the newest local base.
-    const first = await (head && isHeadSound ? sealing.catch(this.#endIfDamaged) : sealing);
+    const onFailure = head && isHeadSound ? this.#soundness.endIfDamaged : undefined;
+    const first = await this.#sealFirst(local, plan).catch(onFailure);
     if (first === undefined) return false;
 
     const facts = await factsOf(local);
@@ -354,28 +261,9 @@ export class Session {
     return undefined;
   }
 
-  readonly #endIfDamaged = (cause: unknown): undefined => {
-    const error = toSyncerError(cause);
-    if (error.code !== 'HISTORY_DAMAGED') throw cause;
-    this.#endTimeline(error);
-  };
-
-  #endTimeline(reason?: SyncerError): void {
-    this.#doubt = { timeline: this.#chain.head?.timeline ?? 0, state: 'ended' };
-    this.#shipping = undefined;
-    if (reason !== undefined) this.#noteGap(reason);
-  }
-
-  #noteGap(error: SyncerError): void {
-    const timeline = this.#chain.head?.timeline ?? 0;
-    if (this.#gap?.timeline !== timeline) this.#options.errors.report(error);
-    this.#gap = { timeline, error };
-  }
-
-  #requireShipping(): [Shipping, SliceHeader] {
-    const { head } = this.#chain;
-    if (this.#shipping === undefined || head === undefined) throw notShipping();
-    return [this.#shipping, head];
+  #requireShipping(): Shipping {
+    if (this.#sound === undefined) throw notShipping();
+    return this.#sound;
   }
 
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
@@ -393,15 +281,4 @@ export class Session {
 
 export function notShipping(): SyncerError {
   return new SyncerError('ARCHIVE_PROOF', 'this process is not writing the archive at the moment');
-}
-
-function noteProgress(shipping: Shipping, { primary, revision = 0 }: ActiveRole): void {
-  const { completeMs, isAtRest } = shipping.tail;
-  // A former primary's rest says nothing about the writes at the present one.
-  const isFormer = primary !== undefined && primary !== shipping.own.clusterId;
-  if (completeMs === undefined || isFormer) return;
-  shipping.progress = { completeMs, isAtRest };
-  if (completeMs <= shipping.sample.timeMs) return;
-  shipping.revision = Math.max(shipping.revision, shipping.sample.revision);
-  shipping.sample = { revision: primary === undefined ? 0 : revision, timeMs: Date.now() };
 }

@@ -5,13 +5,14 @@ import { orAborted } from '../../../base/util/or-aborted.ts';
 import { pause, startRepeating } from '../../../base/util/pause.ts';
 import { type Catalog, periodsOf, readCatalog, type StoredCatalog } from '../catalog.ts';
 import type { ArchiveStatus, Period } from '../status.ts';
-import { LostRace } from './chain.ts';
+import { LostRace } from './chain-writer.ts';
 import { listLocalTimelines } from './local.ts';
 import type { ShipperOptions } from './options.ts';
 import { CURRENT_MS } from './plan.ts';
-import { type Findings, notShipping, type Replayed, Session } from './session.ts';
+import { notShipping, type Replayed, Session } from './session.ts';
+import type { Findings } from './shipping.ts';
 
-export type { Findings, Replayed };
+export type { Replayed };
 
 const STEP_MS = 1_000;
 /** How long a shutdown waits for the last slice. */

@@ -16,6 +16,8 @@ const BATCH_BYTES = 1024 ** 2;
 
 export type Changes = Pick<SliceContents, 'marks' | 'entries'>;
 
+export const NO_CHANGES: Changes = { marks: [], entries: [] };
+
 /** Approximates the memory that they take. */
 export function sizeOfChanges({ marks, entries }: Changes): number {
   return entries.reduce((sum, { data }) => sum + data.length + 200, 50 * marks.length);

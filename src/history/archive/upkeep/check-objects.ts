@@ -4,7 +4,7 @@ import { startTask } from '../../../base/tasks.ts';
 import { required } from '../../../base/util/required.ts';
 import type { Catalog } from '../catalog.ts';
 import { damagedObject, orDamage } from '../format/errors.ts';
-import type { Damage, SliceHeader } from '../format/header.ts';
+import { type Damage, reachOf, type SliceHeader } from '../format/header.ts';
 import { type ArchivedBase, baseName, sliceName } from '../format/names.ts';
 import { listBases, listSlices, readBase, readHeader, readSlice } from '../objects.ts';
 import type { Store } from '../stores/store.ts';
@@ -193,8 +193,8 @@ class ObjectCheck {
   }
 
   async #sliceFault(first: number, last: number, error: SyncerError): Promise<void> {
-    const intact_ms = (await this.#headerOf(first - 1))?.time_ms ?? 0;
-    this.#add(error, { first, last, intact_ms });
+    const before = await this.#headerOf(first - 1);
+    this.#add(error, { first, last, intact_ms: before ? reachOf(before) : 0 });
   }
 
   #add({ details, message }: SyncerError, damage: Damage): void {

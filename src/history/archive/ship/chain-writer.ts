@@ -22,10 +22,10 @@ export class LostRace extends SyncerError {
 }
 
 /** The fields that the chain does not decide itself. `after` is that of the slice's own entries. */
-export type OwnFields = Omit<HeaderFields, 'number' | 'first' | 'previous'>;
+type OwnFields = Omit<HeaderFields, 'number' | 'first' | 'previous'>;
 
 /** Adds objects to an archive, and keeps its catalog up to date without listing it. */
-export class Chain {
+export class ChainWriter {
   readonly #store: Store;
   readonly #recipients: readonly string[];
   readonly #onFailure: (error: SyncerError) => void;
@@ -79,8 +79,8 @@ export class Chain {
   }
 
   /** Resolves once the slice is stored. Throws `LostRace`. */
-  async append(fields: OwnFields, contents: SliceContents, signal: AbortSignal): Promise<void> {
-    await this.#append(fields, contents, signal).catch((error: unknown) => {
+  append(fields: OwnFields, contents: SliceContents, signal: AbortSignal): Promise<SliceHeader> {
+    return this.#append(fields, contents, signal).catch((error: unknown) => {
       this.#broken = { error };
       throw error;
     });
@@ -125,7 +125,7 @@ export class Chain {
     fields: OwnFields,
     { facts, ...changes }: SliceContents,
     signal: AbortSignal,
-  ): Promise<void> {
+  ): Promise<SliceHeader> {
     const { head, nextNumber: number } = this;
     if (fields.began === number) this.#joins = new Joins();
     const { marks, entries, ...start } = this.#joins.add({
@@ -154,6 +154,7 @@ export class Chain {
       ends: [...this.#catalog.ends.filter(isKept), header],
       bases: this.#catalog.bases,
     };
+    return header;
   }
 
   async #persist<T>(name: string, signal: AbortSignal, attempt: () => Promise<T>): Promise<T> {

@@ -21,7 +21,7 @@ export interface OpenSlice extends SliceContents {
 }
 
 /** The slices of one timeline. */
-export class Chain {
+export class ChainReader {
   readonly end: SliceHeader;
   readonly #downloads: Downloads;
   readonly #identities: readonly Identity[];

@@ -1,0 +1,97 @@
+import { SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
+import type { SliceHeader } from '../format/header.ts';
+import type { ChainWriter } from './chain-writer.ts';
+import type { ShipperOptions } from './options.ts';
+
+/** The archive is checked for having vanished after this many slices, or this long. */
+const CHECK = { slices: 32, ms: 20 * 60_000 };
+
+/** Tracks whether the head's timeline may go on, and why there is a gap after it. */
+export class Soundness {
+  readonly #options: Pick<ShipperOptions, 'store' | 'errors'>;
+  readonly #chain: ChainWriter;
+  /** A timeline that may be wrong or damaged. It is `waiting` while a better base is downloaded. */
+  #doubt: { readonly timeline: number; readonly state: 'waiting' | 'ended' } | undefined;
+  /** Why there is a gap after this timeline. */
+  #gap: { readonly timeline: number; readonly error: SyncerError } | undefined;
+  #checked = { number: 0, atMs: 0 };
+
+  constructor(options: Pick<ShipperOptions, 'store' | 'errors'>, chain: ChainWriter) {
+    this.#options = options;
+    this.#chain = chain;
+  }
+
+  /** False once the head's timeline must get no more entries. */
+  get isSound(): boolean {
+    return !this.isDoubted || this.#doubt?.state === 'waiting';
+  }
+
+  get isDoubted(): boolean {
+    return this.#doubt !== undefined && this.#doubt.timeline === this.#chain.head?.timeline;
+  }
+
+  /** A gap is a problem until a later timeline has a base. */
+  get gap(): SyncerError | undefined {
+    const isClosed = (this.#chain.bases[0]?.timeline ?? 0) > (this.#gap?.timeline ?? 0);
+    return isClosed ? undefined : this.#gap?.error;
+  }
+
+  /** @param stored a slice that the archive is known to have had */
+  async checkAtStart(stored: number, signal: AbortSignal): Promise<void> {
+    const number = this.#chain.head?.number ?? 0;
+    const text = `slices of the archive at ${this.#options.store.url} have been deleted or damaged, so it begins again with a base`;
+    const damage =
+      Math.max(stored, this.#chain.nextNumber - 1) > number
+        ? new SyncerError('ARCHIVE_DAMAGED', text)
+        : await this.#chain.findDamage(number, signal);
+    if (damage !== undefined) this.end(damage);
+    this.#checked = { number, atMs: performance.now() };
+  }
+
+  /** Throws ARCHIVE_DAMAGED if the newest base is gone. */
+  async checkIfDue(head: SliceHeader, signal: AbortSignal): Promise<void> {
+    const { number, atMs } = this.#checked;
+    if (head.number - number < CHECK.slices && performance.now() - atMs < CHECK.ms) return;
+    this.#checked = { number: head.number, atMs: performance.now() };
+    await this.#chain.requireBase(signal);
+    // A store that has lost its newest objects still takes new ones, so an earlier head is read.
+    const damage = await this.#chain.findDamage(Math.max(number, head.began), signal);
+    if (damage !== undefined) this.end(damage);
+  }
+
+  /** Lets the head's timeline go on until `download` has succeeded. */
+  async endAfter(download: () => Promise<void>): Promise<void> {
+    const timeline = this.#timeline;
+    this.#doubt = { timeline, state: 'waiting' };
+    try {
+      await download();
+      this.#doubt = { timeline, state: 'ended' };
+    } catch (error) {
+      if (this.#doubt.state === 'waiting') this.#doubt = undefined;
+      throw error;
+    }
+  }
+
+  /** @param reason given if this leaves a gap */
+  end(reason?: SyncerError): void {
+    this.#doubt = { timeline: this.#timeline, state: 'ended' };
+    if (reason !== undefined) this.noteGap(reason);
+  }
+
+  /** Handles damage to the local history, and throws all else. */
+  readonly endIfDamaged = (cause: unknown): undefined => {
+    const error = toSyncerError(cause);
+    if (error.code !== 'HISTORY_DAMAGED') throw cause;
+    this.end(error);
+  };
+
+  noteGap(error: SyncerError): void {
+    const timeline = this.#timeline;
+    if (this.#gap?.timeline !== timeline) this.#options.errors.report(error);
+    this.#gap = { timeline, error };
+  }
+
+  get #timeline(): number {
+    return this.#chain.head?.timeline ?? 0;
+  }
+}
