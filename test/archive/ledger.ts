@@ -156,3 +156,12 @@ export async function readVisible(client: Etcd3): Promise<Visible> {
     users: new Set((await client.getUsers()).map(({ name }) => name)),
   };
 }
+
+export function asJson({ revision, keys, leases, users }: Visible): object {
+  return {
+    revision,
+    keys: Object.fromEntries(keys),
+    leases: [...leases].sort(),
+    users: [...users].sort(),
+  };
+}

@@ -74,6 +74,11 @@ describe('a slice', async () => {
     await expect(read(stored)).rejects.toThrow('is truncated or altered');
   });
 
+  test('with a field of a later release is still read', async () => {
+    const later = { ...FIELDS, base: { ...FIELDS.base, later: true } };
+    expect(await read((await sealSlice(later, CONTENTS, [recipient])).bytes)).toEqual(CONTENTS);
+  });
+
   test('is refused under another name, in a newer format, and with another key', async () => {
     expect(() => verifySlice(8, bytes)).toThrow('is a copy of slice 7');
     expect(() => verifySlice(7, Buffer.from('{"format":2}\n'))).toThrow('use a newer release');

@@ -13,6 +13,7 @@ import { sliceName } from './names.ts';
 /** Covers all objects of the archive. */
 const FORMAT = 1;
 export const MAX_HEADER_BYTES = 4_096;
+const BODY_FIELDS = ',"body_sha256":';
 /** The latest time that a Date can hold. */
 const TIME = NATURAL.max(8.64e15);
 const SHA256 = z.string().regex(/^[0-9a-f]{64}$/);
@@ -90,19 +91,21 @@ export function reachOf({ time_ms, complete_ms }: HeaderFields): number {
 
 /** Returns the header's line, with its line break. */
 export function encodeHeader(fields: HeaderFields, body: Buffer): Buffer {
-  const checksum = { body_sha256: hash('sha256', body), body_bytes: body.length };
-  return Buffer.from(
-    `{"format":${FORMAT},${fieldsText(fields).slice(1, -1)},${JSON.stringify(checksum).slice(1)}\n`,
-  );
+  const checksum = `${BODY_FIELDS}"${hash('sha256', body)}","body_bytes":${body.length}}`;
+  return Buffer.from(`${fieldsText(fields)}${checksum}\n`);
 }
 
-/** Equal fields give equal text, in whatever order they were set. */
+/** Returns the start of a header's line, up to the fields that describe the body. */
 export function fieldsText(fields: HeaderFields): string {
   const names = Object.keys(FIELDS.shape) as (keyof HeaderFields)[];
-  const sort = (record: object): object => Object.fromEntries(Object.entries(record).sort());
-  const { base, damaged } = fields;
-  const sorted = { ...fields, base: base && sort(base), damaged: damaged?.map(sort) };
-  return JSON.stringify(Object.fromEntries(names.map(name => [name, sorted[name]])), hexIds);
+  const own = Object.fromEntries(names.map(name => [name, fields[name]]));
+  return JSON.stringify({ format: FORMAT, ...own }, hexIds).slice(0, -1);
+}
+
+/** Returns the same text from a stored slice, which includes any fields of a later release. */
+export function storedFieldsText(slice: Buffer): string {
+  const line = slice.toString('utf8', 0, headerLength(slice));
+  return line.slice(0, line.lastIndexOf(BODY_FIELDS));
 }
 
 /**

@@ -20,6 +20,7 @@ import {
   type HeaderFields,
   headerLength,
   type SliceHeader,
+  storedFieldsText,
 } from './header.ts';
 import type { Identity } from './keys.ts';
 import { sliceName } from './names.ts';
@@ -93,7 +94,7 @@ export async function openSlice(
   const plain = Buffer.concat(await Array.fromAsync(unseal([body], options)));
   const marksAt = plain.indexOf('\n') + 1;
   const preamble = decodeJson(PREAMBLE, plain.subarray(0, marksAt));
-  if (preamble?.fields_sha256 !== hash('sha256', fieldsText(header)))
+  if (preamble?.fields_sha256 !== hash('sha256', storedFieldsText(bytes)))
     throw damagedObject(name, 'has been altered: its header does not match its contents');
   const entriesAt = marksAt + preamble.mark_bytes;
   const marks = decodeMarks(plain.subarray(marksAt, entriesAt));
