@@ -11,7 +11,7 @@ import { readHeader } from '../etcd/client/header.ts';
 import { fingerprintOf, validateRecipients } from '../history/archive/format/keys.ts';
 import type { ActiveRole } from '../history/archive/ship/options.ts';
 import { type Replayed, Shipper } from '../history/archive/ship/shipper.ts';
-import type { ArchiveProblem, ArchiveStatus } from '../history/archive/status.ts';
+import { type ArchiveProblem, type ArchiveStatus, problemOf } from '../history/archive/status.ts';
 import { openStore } from '../history/archive/stores/open-store.ts';
 import type { Store } from '../history/archive/stores/store.ts';
 import { untilKeyConfirmed } from '../history/archive/upkeep/key-use.ts';
@@ -69,7 +69,7 @@ export class Archiver {
       this.#run(signal).catch((cause: unknown) => {
         const text = `could not open ${this.#url}: ${errorText(cause)}`;
         const error = cause instanceof SyncerError ? cause : new SyncerError('ARCHIVE_STORE', text);
-        this.#problem = { code: error.code, text: error.message };
+        this.#problem = problemOf(error);
         this.#context.errors.report(error);
       }),
     );

@@ -6,7 +6,7 @@ import type { ConnectOptions } from '../../clusters/cluster.ts';
 import type { RunContext } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import type { ArchiveProblem } from '../../history/archive/status.ts';
+import { type ArchiveProblem, problemOf } from '../../history/archive/status.ts';
 import type { Companion, PairFacts } from '../../server/companion.ts';
 import type { Mode } from '../../server/mode.ts';
 import {
@@ -98,8 +98,7 @@ export class BesideStandby implements Companion {
 
   /** The pair's own status reports a primary that does not respond. */
   get #watchProblem(): ArchiveProblem | undefined {
-    const failure = this.#failure && { code: this.#failure.code, text: this.#failure.message };
-    const problem = failure ?? this.#recording?.recorder.status.problem;
+    const problem = problemOf(this.#failure) ?? this.#recording?.recorder.status.problem;
     return problem && isErrorCode(problem.code) && isUnreachable(problem.code)
       ? undefined
       : problem;

@@ -1,15 +1,15 @@
 import { stat } from 'node:fs/promises';
-import { ARCHIVE_ERRORS } from '../../base/errors/codes/archive.ts';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { ErrorLog } from '../../base/errors/error-log.ts';
 import type { Logger } from '../../base/logger.ts';
 import { backoffMs } from '../../base/util/backoff.ts';
 import { repeat } from '../../base/util/pause.ts';
 import { basesOf, type Catalog } from '../../history/archive/catalog.ts';
+import { toArchiveError } from '../../history/archive/format/errors.ts';
 import type { Damage, SliceHeader } from '../../history/archive/format/header.ts';
 import type { ArchivedBase } from '../../history/archive/format/names.ts';
 import type { Replayed, Shipper } from '../../history/archive/ship/shipper.ts';
-import type { ArchiveProblem } from '../../history/archive/status.ts';
+import { type ArchiveProblem, problemOf } from '../../history/archive/status.ts';
 import type { Store } from '../../history/archive/stores/store.ts';
 import { checkObjects, firstUnproven } from '../../history/archive/upkeep/check-objects.ts';
 import { currentBase, unprovenSpan, withDamage } from '../../history/archive/upkeep/damage.ts';
@@ -87,7 +87,8 @@ export class Prover {
       this.#doDueWork(signal).catch((cause: unknown) => {
         this.#backOff();
         // The shipper reports why it has stopped.
-        if (!signal.aborted && this.#view !== undefined) this.#report(toProofError(cause));
+        if (!signal.aborted && this.#view !== undefined)
+          this.#report(toArchiveError(cause, 'ARCHIVE_PROOF', "complete the archive's proof"));
       });
     return repeat(attempt, POLL_MS, signal);
   }
@@ -221,14 +222,7 @@ export class Prover {
   }
 
   #report(error: SyncerError): void {
-    this.#problem = { code: error.code, text: error.message };
+    this.#problem = problemOf(error);
     this.#options.errors.report(error);
   }
-}
-
-/** A code of the primary's or the history's would be taken for a failure of replication. */
-function toProofError(cause: unknown): SyncerError {
-  if (cause instanceof SyncerError && Object.hasOwn(ARCHIVE_ERRORS, cause.code)) return cause;
-  const text = `could not complete the archive's proof: ${errorText(cause)}`;
-  return new SyncerError('ARCHIVE_PROOF', text, {}, { cause });
 }

@@ -1,3 +1,5 @@
+import type { SyncerError } from '../../base/errors/errors.ts';
+
 /** The `archive` section of /status. Times are ISO 8601. */
 export interface ArchiveStatus {
   readonly url: string;
@@ -31,6 +33,10 @@ export interface ArchiveStatus {
 export interface ArchiveProblem {
   readonly code: string;
   readonly text: string;
+}
+
+export function problemOf(error: SyncerError | undefined): ArchiveProblem | undefined {
+  return error && { code: error.code, text: error.message };
 }
 
 /** A span of time in which every moment can be restored. There is a gap before it, unless it says otherwise. */

@@ -1,10 +1,10 @@
-import { ARCHIVE_ERRORS } from '../../../base/errors/codes/archive.ts';
-import { errorText, SyncerError, Timeout } from '../../../base/errors/errors.ts';
+import { errorText, type SyncerError, Timeout } from '../../../base/errors/errors.ts';
 import { backoffMs } from '../../../base/util/backoff.ts';
 import { orAborted } from '../../../base/util/or-aborted.ts';
 import { pause, startRepeating } from '../../../base/util/pause.ts';
 import { type Catalog, periodsOf, readCatalog, type StoredCatalog } from '../catalog.ts';
-import type { ArchiveStatus, Period } from '../status.ts';
+import { toArchiveError } from '../format/errors.ts';
+import { type ArchiveStatus, type Period, problemOf } from '../status.ts';
 import { LostRace } from './chain-writer.ts';
 import { listLocalTimelines } from './local.ts';
 import type { ShipperOptions } from './options.ts';
@@ -67,7 +67,7 @@ export class Shipper {
       periods,
       loss_seconds: this.#lossSeconds(periods?.at(-1)),
       proven_at: provenMs === undefined ? undefined : new Date(provenMs).toISOString(),
-      problem: problem && { code: problem.code, text: problem.message },
+      problem: problemOf(problem),
     };
   }
 
@@ -204,11 +204,7 @@ export class Shipper {
       return 0;
     }
     if (cause instanceof LostRace && --this.#attempts > 0) return 0;
-    const text = `could not write the archive: ${errorText(cause)}`;
-    const error =
-      cause instanceof SyncerError && Object.hasOwn(ARCHIVE_ERRORS, cause.code)
-        ? cause
-        : new SyncerError('HISTORY_FAILED', text, {}, { cause });
+    const error = toArchiveError(cause, 'HISTORY_FAILED', 'write the archive');
     if (error.message !== this.#problem?.message) this.#options.errors.report(error);
     // A failed read says nothing about the other writer.
     if (!(this.#problem instanceof LostRace)) this.#problem = error;

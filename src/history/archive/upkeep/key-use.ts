@@ -27,7 +27,7 @@ export async function confirmKeys(
 }
 
 /** True if one of the keys has been used, which is all that a restore needs. */
-export async function isKeyConfirmed(
+async function isKeyConfirmed(
   store: Store,
   fingerprints: readonly string[],
   signal: AbortSignal,
