@@ -9,6 +9,9 @@ import { HIDDEN } from './service.ts';
 
 /* Lets the systemd unit, which has a sandbox and none of root's variables, use an archive's store. */
 
+/** Without those that name a file, which the sandbox may hide. */
+const SDK_VARIABLE = /^AWS_(?!.*_FILE$)/;
+
 /** Returns the lines for the unit's drop-in. */
 export function archiveAccess(
   out: string,
@@ -49,9 +52,7 @@ function bucketAccess(out: string, environment: NodeJS.ProcessEnv, files: NewFil
     path && exists(path) ? credentialLines(variable.toLowerCase(), variable, resolve(path)) : [],
   );
   const variables = Object.entries(environment).flatMap(([name, value]) =>
-    name.startsWith('AWS_') && !name.endsWith('_FILE') && value
-      ? `${name}="${value.replaceAll(/["\\`$]/g, '\\$&')}"\n`
-      : [],
+    SDK_VARIABLE.test(name) && value ? `${name}="${value.replaceAll(/["\\`$]/g, '\\$&')}"\n` : [],
   );
   if (variables.length === 0) return lines;
   // Every user can read a drop-in.

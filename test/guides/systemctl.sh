@@ -7,7 +7,7 @@ case "$*" in
   daemon-reload) ;;
   'enable --now '*)
     unit=$UNITS/$3.service
-    variables=$(sed -n 's/^Environment=//p' "$unit")
+    variables=$(sed -n '/HOME=/d; s/^Environment=//p' "$unit")
     arguments=$(sed -n 's|%S|/var/lib|g; s/^ExecStart=.*main\.js //p' "$unit")
     env $variables etcd-syncer $arguments >>"$3.log" 2>&1 &
     echo $! >"/run/$3.pid"

@@ -61,9 +61,8 @@ Examples:
 
 Run it on etcd-syncer's host. It changes neither cluster, and overwrites no file of yours. It chooses
 --source, --mode and the options of a promotion, unless they are given. Any option of \`run\` is
-copied to the file, and so are the ETCDCTL_* variables, for a primary that is etcd. For a standby, it
-also writes a gateway's files, and an emergency kit with which another host can fail over. For an
-archive, it tests the store, and makes a key pair unless --archive-recipient is given.
+copied to the file, and so are the ETCDCTL_* variables. A standby also gets a gateway's files and an
+emergency kit. An archive gets a test of its store and, without --archive-recipient, a key pair.
 
 Exit code 0: ready to run; 2: a flag is missing or wrong; 3: not ready, as the output explains.`;
 
