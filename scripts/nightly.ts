@@ -23,6 +23,7 @@ const SUITES: Readonly<Record<string, string>> = {
   simulation: `npx tsx test/simulation/main.ts --operation any --seed ${seed} --runs ${SEEDS_PER_DAY}`,
   'simulation-mirror': `npx tsx test/simulation/main.ts --mode mirror --seed ${seed} --runs 1500`,
   'simulation-replica': `npx tsx test/simulation/main.ts --mode replica --seed ${seed} --runs 1500`,
+  'simulation-archive': `npx tsx test/simulation/main.ts --archive --seed ${seed} --runs 500`,
   sweep: 'npx tsx test/simulation/main.ts --sweep',
   lifecycle: `npm run drills -- --only lifecycle --releases ${REPLICA_VERSIONS} --seed ${seed} --minutes 60 --timeout 300`,
   recovery: `npm run drills -- --only lifecycle --life mix=recovery --releases ${REPLICA_VERSIONS} --seed ${seed} --minutes 40`,

@@ -12,6 +12,8 @@ const SEEDS = 12;
 const SWEEP_STRIDE = 350;
 /** This pair has only about 200 cases of each fault. */
 const HA_STRIDE = 200;
+const ARCHIVE_SEEDS = 4;
+const ARCHIVE_STRIDE = 40;
 const LIMITS = { timeout: 600_000 };
 
 let simulation: Simulation;
@@ -52,6 +54,19 @@ test('so does a sample of the other faults of a replica under --ha', LIMITS, asy
   const only = `replica-ha/*/*/${[...FAILURES, 'write-at-primary', 'write-at-standby']}`;
   const { failures } = await run(sweepCases(simulation, { seed: 1, stride: HA_STRIDE, only }));
   expect(failures).toEqual([]);
+});
+
+test('an archive restores what it has claimed, after random accidents', LIMITS, async () => {
+  const { failures, events } = await run(seeds({ seed: 1, hasArchive: true }, ARCHIVE_SEEDS));
+  expect(failures).toEqual([]);
+  expect(events).toEqual(expect.arrayContaining(['archive audited', 'store: refusal']));
+});
+
+test('and after a sample of the faults of its first start', LIMITS, async () => {
+  const options = { seed: 1, stride: ARCHIVE_STRIDE, only: 'archive/archive-first-start' };
+  const { failures, events } = await run(sweepCases(simulation, options));
+  expect(failures).toEqual([]);
+  expect(events).toEqual(expect.arrayContaining(['archive audited', 'refusal']));
 });
 
 test('a seed takes the same course after any other, with or without a trace', LIMITS, async () => {

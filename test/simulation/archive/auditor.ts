@@ -18,6 +18,8 @@ import { StoreServer } from './store-server.ts';
 const IDENTITY = 'AGE-SECRET-KEY-1AUDITOR';
 const IDENTITY_FILE = '/key.txt';
 const OUT = '/restored.db';
+/** While the newest timeline has no base, the operator has to ask for the one before it. */
+const LACKS_BASE = /has no base.*add (--timeline=\d+)/s;
 const POLL_MS = 7_000;
 /** How much older than its time a restored state may be: the service takes that long to notice silence. */
 const LAG_MS = 5_000;
@@ -66,6 +68,7 @@ export class Auditor {
     this.#machine = new Service(world, 'auditor', undefined, { 'data-dir': undefined });
     this.#machine.isUp = true;
     this.#machine.disk.put(IDENTITY_FILE, IDENTITY);
+    this.#machine.disk.entries.set('/tmp', 'directory');
     for (const { options } of world.services)
       Object.assign(options, {
         archive: ARCHIVE_URL,
@@ -106,10 +109,10 @@ export class Auditor {
     this.#clockErrors.push(errorMs);
   }
 
-  /** Call this when something other than etcd-syncer has changed the bucket. */
-  forgetClaims(): void {
-    this.#periods.clear();
-    this.#losses.length = 0;
+  /** Tries the key as soon as there is a base. The status has a warning until then. */
+  async confirmKey(): Promise<void> {
+    const args = ['restore', '--out=/first.db'];
+    while ((await this.run(args)).exitCode !== 0) await this.#world.sleep(POLL_MS);
   }
 
   /** Runs a command that reads the archive. */
@@ -129,9 +132,11 @@ export class Auditor {
     this.#world.note('archive audited');
   }
 
-  /** Returns the revision that a restore without a target gives now. Throws unless it is the primary's. */
+  /** Returns the revision that a restore without a target gives now; 0 unless it is the primary's. */
   async newestRevision(): Promise<number> {
-    const restored = await this.#mustRestore(this.store.copy(), []);
+    const outcome = await this.#restore(this.store.copy(), []);
+    if (LACKS_BASE.test(outcome.stderr)) return 0;
+    const restored = await this.#read([], outcome);
     const { cluster, era } = this.#match(restored, -Infinity, Infinity);
     const { primary } = this.#world;
     return cluster === primary && era === primary.era ? restored.state.store.revision : 0;
@@ -227,9 +232,8 @@ export class Auditor {
 
   async #verifyLoss({ url, reachesMs }: LossClaim): Promise<void> {
     let outcome = await this.#restore(url, []);
-    // While the newest timeline has no base, the operator has to ask for the one before it.
-    const target = /--timeline=\d+/.exec(outcome.exitCode === 0 ? '' : outcome.stderr) ?? [];
-    if (target.length > 0) outcome = await this.#restore(url, target);
+    const earlier = LACKS_BASE.exec(outcome.stderr)?.[1];
+    if (earlier !== undefined) outcome = await this.#restore(url, [earlier]);
     const { aheadMs, behindMs } = this.#spread;
     const restored = await this.#read([`from ${url}`], outcome);
     this.#match(restored, reachesMs - LAG_MS - aheadMs - behindMs, Infinity);

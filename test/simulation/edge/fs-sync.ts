@@ -58,7 +58,6 @@ export async function* createReadStream(
   yield await readFile(path, typeof encoding === 'string' ? 'utf8' : undefined);
 }
 
-/** Only earlier releases use it, with --checkout. */
 export function createWriteStream(path: string): Sink {
   const chunks: Uint8Array[] = [];
   return { write: chunk => chunks.push(chunk), end: () => writeFile(path, Buffer.concat(chunks)) };

@@ -1,4 +1,5 @@
 import './adoptions.ts';
+import './archive.ts';
 import './auth.ts';
 import './bad-input.ts';
 import './bootstrap.ts';

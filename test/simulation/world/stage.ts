@@ -51,6 +51,7 @@ export async function openStage(world: World): Promise<Stage> {
   const launch = async (): Promise<void> => {
     for (const machine of [...world.services, ...world.gateways]) machine.start();
     await copier?.start();
+    void auditor?.confirmKey();
     // A new instance's advice includes a failover, for the case that all others are lost.
     await recover({ followsPrimary: true });
     if (setup.hasChangingUsers) void administrator.keepChanging();
