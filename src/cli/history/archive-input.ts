@@ -37,7 +37,8 @@ export function asksForArchive(flags: InputFlags): boolean {
   const from = flags.archiveAsOf === undefined ? asked?.from : '--archive-as-of';
   if (from === undefined) return false;
   if ((flags.fromCluster ?? flags.fromWal ?? flags.snapshot) === undefined) return true;
-  printNote(`ignoring ${from}, because another input is named`);
+  // The commands that `undo` suggests for later writes repeat its options.
+  if (!flags.fromCluster) printNote(`ignoring ${from}, because another input is named`);
   return false;
 }
 

@@ -27,6 +27,8 @@ const DAMAGE = z.object({
   intact_ms: TIME,
   /** Set if only the base that slice `first` announces is affected. */
   only_base: z.literal(true).optional(),
+  /** Set if the objects may be intact, but give other data than the primary had. */
+  differs: z.literal(true).optional(),
 });
 
 export type Damage = Readonly<z.infer<typeof DAMAGE>>;

@@ -74,7 +74,7 @@ export function verifySlice(number: number, bytes: Buffer): SealedSlice {
   const header = decodeHeader(number, bytes);
   const body = bytes.subarray(headerLength(bytes));
   if (body.length < header.body_bytes) throw damagedObject(sliceName(number), 'is truncated');
-  if (hash('sha256', body) !== header.body_sha256)
+  if (body.length > header.body_bytes || hash('sha256', body) !== header.body_sha256)
     throw damagedObject(sliceName(number), 'has been altered: its checksum does not match');
   return { header, bytes };
 }

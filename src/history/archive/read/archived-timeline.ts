@@ -10,7 +10,6 @@ import type { Base } from '../../store/layout.ts';
 import { damagedObject, orDamage } from '../format/errors.ts';
 import type { SliceHeader } from '../format/header.ts';
 import type { Identity } from '../format/keys.ts';
-import { sliceName } from '../format/names.ts';
 import { identitiesFor } from '../format/slice.ts';
 import { ChainReader, type OpenSlice } from './chain-reader.ts';
 import type { AnnouncedBase, Outline } from './contents.ts';
@@ -72,7 +71,7 @@ class Parts {
       limitMs,
       resumesMs: (damaged: number) =>
         bases.find(each => each.firstSlice > damaged)?.timeMs ?? nextMs,
-      onUse: (slice: OpenSlice) => this.#warnOfFault(slice.header),
+      onUse: (slice: OpenSlice) => this.#refuseIfWrong(slice.header),
     };
     return this.#runs.getOrInsertComputed(
       base,
@@ -130,12 +129,15 @@ class Parts {
     return out;
   }
 
-  #warnOfFault(header: SliceHeader): void {
-    for (const { first, last, only_base } of this.#reading.faults) {
-      if (only_base || last < header.first || first > header.number) continue;
-      this.#reading.onDamage(
-        `a proof has found a fault between ${sliceName(first)} and ${sliceName(last)}, so a result that rests on these may be wrong`,
-      );
-    }
+  /** Damage to an object shows when that is read. A wrong result does not. */
+  #refuseIfWrong({ first, number }: SliceHeader): void {
+    const wrong = this.#reading.faults.find(
+      each => each.differs && each.first <= number && each.last >= first,
+    );
+    if (wrong === undefined) return;
+    const text =
+      'a proof has found that this part of the archive differs from the primary. If the primary was the one at fault, add --archive-as-of with a time before that proof';
+    const moments = [wrong.intact_ms || this.#outline.previousMs, this.#outline.nextMs];
+    throw withNearest(new SyncerError('ARCHIVE_DAMAGED', text), moments);
   }
 }

@@ -20,8 +20,9 @@ export function withDamage(known: readonly Damage[], added: Damage): Damage[] {
   return oldest && next && spans.length > MAX_SPANS ? [joined(oldest, next), ...rest] : spans;
 }
 
-function joined({ first, last, intact_ms }: Damage, later: Damage): Damage {
-  return { first, last: Math.max(last, later.last), intact_ms };
+function joined({ first, last, intact_ms, differs }: Damage, later: Damage): Damage {
+  const span = { first, last: Math.max(last, later.last), intact_ms };
+  return differs || later.differs ? { ...span, differs: true } : span;
 }
 
 export function hasDamagedSlice(damaged: readonly Damage[], from: number, to = from): boolean {
@@ -57,6 +58,6 @@ export function isHeadProven({ ends }: Catalog): boolean {
 export function unprovenSpan(catalog: Catalog, head: SliceHeader): Damage {
   const base = provenBase(catalog);
   return isHeadProven(catalog) && base?.timeline === head.timeline && base.announcer < head.number
-    ? { first: base.announcer + 1, last: head.number, intact_ms: base.timeMs }
-    : { first: head.began, last: head.number, intact_ms: 0 };
+    ? { first: base.announcer + 1, last: head.number, intact_ms: base.timeMs, differs: true }
+    : { first: head.began, last: head.number, intact_ms: 0, differs: true };
 }
