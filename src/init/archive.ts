@@ -23,9 +23,9 @@ export async function prepareArchive(
   if (!isBucket(url)) createFolder(url, files);
   const { signal } = new AbortController();
   using store = await openStore({ url, endpoint: archiveEndpoint });
+  const { allowsDeletes } = await probeStore(store, signal);
   const newest = (await readCatalog(store, signal)).ends.at(-1);
   if (newest !== undefined) refuseForeignArchive(facts, newest);
-  const { allowsDeletes } = await probeStore(store, signal);
   const needsKey = archiveRecipient.length === 0 && !archiveUnencrypted;
   const newKey = needsKey ? await writeKeyPair(out, files) : undefined;
   return { isContinued: newest !== undefined, allowsDeletes, newKey };

@@ -75,7 +75,7 @@ nightlyTest('foreign-program')(
     const address = `127.0.0.1:${await freePort()}`;
     const server = spawn(
       required(findProgram('RCLONE_BIN', ['rclone']), 'rclone'),
-      ['serve', 's3', '--config=', `--addr=${address}`, '--auth-key=id,secret', 's3'],
+      ['serve', 's3', '--config=', `--addr=${address}`, '--auth-key=writer,secret', 's3'],
       { cwd: site.dir, stdio: 'ignore' },
     );
     onTestFinished(async () => {
@@ -85,7 +85,7 @@ nightlyTest('foreign-program')(
     const store = ['--archive=s3://backups/prod', `--archive-endpoint=http://${address}`];
     const { output } = await site.exec(
       ['init', `--source-endpoints=${site.source.endpoints}`, ...store],
-      { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' },
+      { AWS_ACCESS_KEY_ID: 'writer', AWS_SECRET_ACCESS_KEY: 'secret' },
     );
     expect(output).toMatch(/ARCHIVE_STORE: .* lets an object be created twice/);
     expect(readdirSync(site.dir)).toEqual(['s3']);
