@@ -150,6 +150,10 @@ describe('an identity file', () => {
   });
 });
 
+test('a new key is of the kind that every release of age reads and makes', async () => {
+  expect((await generateKeyPair()).recipient).toMatch(/^age1[a-z0-9]{58}$/);
+});
+
 test('a mistyped recipient is refused', async () => {
   await expect(validateRecipients([recipient.slice(0, -1)])).rejects.toThrow('not a usable');
 });

@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import { Encrypter, generateIdentity, identityToRecipient } from 'age-encryption';
+import { Encrypter, generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { errorText, SyncerError } from '../../../base/errors/errors.ts';
 import { readSmallFile } from '../../../base/util/read-at-most.ts';
 
@@ -19,7 +19,8 @@ export function fingerprintOf(recipient: string): string {
 
 /** Returns a new recipient, and the text of its identity file, as `age-keygen` writes it. */
 export async function generateKeyPair(): Promise<{ recipient: string; identityFile: string }> {
-  const secret = await generateIdentity();
+  // The library's default is post-quantum, which needs age 1.3 and does not mix with `age-keygen`'s keys.
+  const secret = await generateX25519Identity();
   const recipient = await identityToRecipient(secret);
   const comments = `# created: ${new Date().toISOString()}\n# public key: ${recipient}\n`;
   return { recipient, identityFile: `${comments}${secret}\n` };
