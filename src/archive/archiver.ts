@@ -100,6 +100,7 @@ export class Archiver {
       store,
       shipper,
       compare: (replayed, signal) => this.#compare(replayed, signal),
+      requestFile: config.dataDir.proofRequest,
       expiry: required(expiry, "the service's running time"),
       retentionMs: config.archiveRetention * 1_000,
       intervalMs: config.archiveInterval * 1_000,

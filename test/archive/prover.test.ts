@@ -1,5 +1,6 @@
 // @module-tag data-safety
 
+import { existsSync, writeFileSync } from 'node:fs';
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import type { Outcome } from '../../src/archive/proof/compare.ts';
 import { Prover, type ProverOptions } from '../../src/archive/proof/prover.ts';
@@ -34,6 +35,7 @@ function startProver(host: Host, options: Partial<ProverOptions> = {}) {
       comparisons += 1;
       return { result: outcome, reason: outcome };
     },
+    requestFile: host.recording.dataDir.proofRequest,
     expiry: { cutoffMs: retentionMs => Date.now() - retentionMs },
     retentionMs: RETENTION_MS,
     intervalMs: 5_000,
@@ -159,6 +161,16 @@ test('a damaged slice is reported once, and stays out of the periods after a res
   await runUntil(() => Date.parse(host.status.proven_at ?? '') > restartMs);
   expect(host.status.periods?.[0]).toEqual(before);
   expect(host.errors.map(({ message }) => message)).toEqual([text]);
+});
+
+test('a failed check brings one proof forward, which repairs the archive', async () => {
+  const { host } = await proven({ retentionMs: 0 });
+  await writeSlices(host, 3);
+  store.objects.delete(sliceName((host.head?.number ?? 0) - 2));
+  const { proofRequest } = host.recording.dataDir;
+  writeFileSync(proofRequest, '');
+  await runUntil(() => host.status.periods?.length === 2);
+  expect([comparisons, existsSync(proofRequest), await keysIn(store)]).toEqual([2, false, 6]);
 });
 
 test('a long replay brings the next proof and its base forward', () => {

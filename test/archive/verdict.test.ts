@@ -26,6 +26,7 @@ const HEALTHY: Facts = {
   last_errors: [],
 };
 const STALE = { archive: { ...HEALTHY.archive, loss_seconds: 300 } };
+const REFUSING = { lastError: 'status 412: cluster ID mismatch' } as never;
 const lost = (errorSeconds: number): Partial<Facts> => ({
   phase: 'seating',
   last_errors: [{ at: ago(errorSeconds), code: 'TLS_EXPIRED', message: 'it has expired' }],
@@ -36,6 +37,11 @@ test.for<[string, Partial<Facts>, object]>([
   ['a start', { phase: 'seating', uptime_seconds: 2 }, { state: 'warning' }],
   ['a lost primary', lost(1), { state: 'bad', code: 'TLS_EXPIRED', detail: 'It has expired.' }],
   ['a lost primary, long after an error', lost(300), { state: 'bad', detail: '' }],
+  [
+    'a primary that another cluster has replaced',
+    { phase: 'seating', source: { kind: 'raft', connected: false, peers: [REFUSING] } },
+    { code: 'SOURCE_CLUSTER_MISMATCH', action: expect.stringContaining('etcd-syncer resync') },
+  ],
   [
     'a silent primary',
     { source: { kind: 'watch', connected: true, silent_seconds: 20 } },

@@ -8,7 +8,7 @@ import {
 } from 'node:fs';
 import { expect, test } from 'vitest';
 import type { ByteString } from '../../src/base/model/bytes.ts';
-import { windowsOf } from '../../src/history/record/status.ts';
+import { describeHistory, windowsOf } from '../../src/history/record/status.ts';
 import { type Damage, findDamage, partsOf } from '../../src/history/replay/verify.ts';
 import { pathOf, type TimelineFolder } from '../../src/history/store/layout.ts';
 import { encodeMark, TimeMarks } from '../../src/history/store/time-marks.ts';
@@ -203,4 +203,16 @@ test('a damaged part is left out of the windows, and the parts around it stay', 
     [1, folder.bases[2]?.timeMs],
     [6, folder.endMs],
   ]);
+});
+
+test('windows that overlap are not said to have a gap between them', () => {
+  const windows = [1, 2].map(timeline => ({
+    timeline,
+    cluster_id: 'a',
+    from_revision: 1,
+    from: `2027-01-09T16:0${timeline}:00.000Z`,
+    to: '2027-01-09T16:05:00.000Z',
+  }));
+  const text = describeHistory({ windows, retention_seconds: 1, bytes: 0, limit_bytes: 1 });
+  expect(text).toContain('16:05:00Z, and in another timeline, 2027');
 });

@@ -192,6 +192,8 @@ class ArchiveCheck {
   }
 
   #add(kind: ProblemKind, code: string, text: string): void {
-    if (!this.problems.some(each => each.text === text)) this.problems.push({ kind, code, text });
+    // The restore and the check of the objects may find the same fault, which the former says more about.
+    if (this.problems.some(each => each.text.includes(text))) return;
+    this.problems.push({ kind, code, text: text.replaceAll('\n', ' ') });
   }
 }

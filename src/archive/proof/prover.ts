@@ -1,8 +1,10 @@
+import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { ErrorLog } from '../../base/errors/error-log.ts';
 import type { Logger } from '../../base/logger.ts';
 import { backoffMs } from '../../base/util/backoff.ts';
+import { removeFile } from '../../base/util/files.ts';
 import { repeat } from '../../base/util/pause.ts';
 import { basesOf, type Catalog } from '../../history/archive/catalog.ts';
 import { toArchiveError } from '../../history/archive/format/errors.ts';
@@ -45,6 +47,8 @@ export interface ProverOptions {
     replayed: Replayed,
     signal: AbortSignal,
   ) => Promise<Pick<Comparison, 'result' | 'reason'>>;
+  /** While this exists, a proof is due. */
+  readonly requestFile: string;
   readonly expiry: Expiry;
   /** 0 deletes nothing. */
   readonly retentionMs: number;
@@ -117,8 +121,11 @@ export class Prover {
       return this.#backOff();
     }
     const isDue = isProofDue(this.#proofAgeMs(view), this.#backlog(view, base), this.#periodMs);
-    if (!isDue || nowMs < this.#faultShownUntilMs || !this.#isFollowing) return;
+    const { requestFile } = this.#options;
+    const isWanted = (isDue && nowMs >= this.#faultShownUntilMs) || existsSync(requestFile);
+    if (!isWanted || !this.#isFollowing) return;
     const boundary = await this.#prove(base, signal);
+    await removeFile(requestFile);
     this.#failures = 0;
     if (boundary !== undefined) await this.#deleteBefore(boundary, signal);
   }

@@ -79,6 +79,12 @@ function assessSource(facts: Facts, nowMs: number): Assessment[] {
 }
 
 function causeOf(facts: Facts, nowMs: number): Pick<Verdict, 'detail' | 'code' | 'action'> {
+  // A learner keeps dialing the members that it knows, which only say this in refusing its streams.
+  if (facts.source.peers?.some(({ lastError }) => lastError?.includes('cluster ID mismatch'))) {
+    const code = 'SOURCE_CLUSTER_MISMATCH';
+    const detail = "Another cluster answers at the primary's address.";
+    return { detail, code, action: actionOf(code, configurationIn(facts)) };
+  }
   for (const { at, code, message } of facts.last_errors.toReversed())
     if (nowMs - Date.parse(at) < CAUSE_MS && isErrorCode(code) && isSourceFailure(code)) {
       const action = actionOf(code, configurationIn(facts));

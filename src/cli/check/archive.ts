@@ -1,8 +1,10 @@
+import { existsSync } from 'node:fs';
 import { connectPrimary } from '../../archive/beside/connect-primary.ts';
 import { checkArchive } from '../../archive/check/check-archive.ts';
 import type { ArchiveReport } from '../../archive/check/report.ts';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { replaceFile } from '../../base/util/files.ts';
 import { required } from '../../base/util/required.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
 import { isArchiveOnly } from '../../config/configuration.ts';
@@ -49,7 +51,16 @@ export async function checkArchiveOf(config: Config, flags: CheckFlags): Promise
   };
   const options = { store, identities, connect, waitMs: flags.wait * 1_000, workspace };
   const report = await checkArchive(context, options);
+  if (report.result === 'different') await requestProof(context);
   return { report, hasStandby };
+}
+
+/** The service repairs what its own proof finds, and would otherwise wait for the daily one. */
+async function requestProof({ config: { dataDir }, logger }: Context): Promise<void> {
+  if (!existsSync(dataDir.archivedSlice)) return;
+  await replaceFile(dataDir.proofRequest, '').catch((error: unknown) =>
+    logger.warn({ reason: errorText(error) }, 'could not ask the service to repair the archive'),
+  );
 }
 
 async function connectSource(context: Context, clusterId: bigint): Promise<EtcdClient> {

@@ -1,8 +1,9 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { printable } from '../../base/util/printable.ts';
+import { required } from '../../base/util/required.ts';
 import { formatSeconds } from '../../base/util/units.ts';
 import { periodsOf } from '../../history/archive/catalog.ts';
-import { readSlice } from '../../history/archive/objects.ts';
+import { findHole, readSlice } from '../../history/archive/objects.ts';
 import { readContents } from '../../history/archive/read/contents.ts';
 import type { Period } from '../../history/archive/status.ts';
 import { openStore, type StoreOptions } from '../../history/archive/stores/open-store.ts';
@@ -29,11 +30,15 @@ export async function showArchive(location: StoreOptions, flags: Flags): Promise
   const readEnd = async (number: number) => (await readSlice(store, number, signal)).header;
   const { catalog, outlines, faults } = await readContents(store, signal, readEnd);
   const provenMs = catalog.ends.at(-1)?.proven_ms;
+  // A listing of all slices would take minutes.
+  const { bases, end } = required(outlines.at(-1), 'a timeline');
+  const hole = await findHole(store, bases.at(-1)?.firstSlice ?? end.began, end.number, signal);
+  const gaps = [...outlines.map(each => each.gapError), hole];
   const archive: StoredArchive = {
     url: store.url,
     periods: periodsOf(catalog),
     proven_at: provenMs === undefined ? undefined : new Date(provenMs).toISOString(),
-    problems: [...new Set([...faults, ...outlines.flatMap(each => each.gapError?.message ?? [])])],
+    problems: [...new Set([...faults, ...gaps.flatMap(each => each?.message ?? [])])],
   };
   printResult(flags, { archive }, () => describe(archive).map(printable));
 }
@@ -52,6 +57,7 @@ function describe({ url, periods, proven_at, problems }: StoredArchive): string[
     ...rows,
     '',
     `Its newest moment was ${ago(periods.at(-1)?.to ?? '')}. ${proof}.`,
+    'This is what names and headers say. The `check` command tests the objects.',
     ...problems.map(problem => `Warning: ${problem}.`),
   ];
 }

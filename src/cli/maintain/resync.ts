@@ -80,10 +80,12 @@ function newTimelineText(
 ): string[] {
   return [
     `Primary:  cluster ${report.cluster_id}`,
-    `Found:    ${printable(report.reason)}`,
+    // A refusal ends with the advice to run this command.
+    `Found:    ${printable(report.reason.replace(/\. If .*/, ''))}`,
     '',
     ...(report.dry_run ? ['Nothing was changed. Without --dry-run:'] : []),
-    'The service begins a new timeline from a snapshot of this primary: at once if it is running, otherwise at its next start. The history and the archive keep their earlier timelines.',
+    'The service begins a new timeline from a snapshot of this primary. If it has exited, as it may after a restore, start it. The history and the archive keep their earlier timelines.',
+    'An archive has one writer: if another service writes this one, give each its own --archive instead.',
     ...(report.standby_unchanged ? ['The standby is left as it is.'] : []),
   ];
 }

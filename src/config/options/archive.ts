@@ -16,7 +16,7 @@ const location = text
   )
   .refine(
     value => !SCHEME.test(value) || BUCKET_URL.test(value),
-    "must be s3://BUCKET/PREFIX or a folder; another vendor's address goes in --archive-endpoint",
+    "must be s3://BUCKET/PREFIX or a folder. A prefix has only ASCII letters, digits and _.=+-/, and another vendor's address goes in --archive-endpoint",
   )
   .pipe(path);
 

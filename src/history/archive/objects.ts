@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import type { SyncerError } from '../../base/errors/errors.ts';
 import { startTask } from '../../base/tasks.ts';
 import { damagedObject } from './format/errors.ts';
 import { decodeHeader, MAX_HEADER_BYTES, type SliceHeader } from './format/header.ts';
@@ -108,6 +109,21 @@ export async function* listSlices(
     const number = parseSliceName(object.name);
     if (number !== undefined) yield { ...object, number };
   }
+}
+
+/** Finds the first hole in a range of slices. It lists them, at about one request for each thousand. */
+export async function findHole(
+  store: Store,
+  first: number,
+  last: number,
+  signal: AbortSignal,
+): Promise<SyncerError | undefined> {
+  let expected = first;
+  for await (const { number } of listSlices(store, first - 1, signal)) {
+    if (number !== expected) break;
+    expected += 1;
+  }
+  return expected > last ? undefined : damagedObject(sliceName(expected), 'is missing');
 }
 
 /**

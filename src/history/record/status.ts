@@ -63,7 +63,14 @@ export function describeHistory({
 }: HistoryStatus): string {
   const restorable = windows
     .map(({ from, to, from_revision, continues }, i) => {
-      const transition = i === 0 ? '' : `, then a ${continues ? 'switchover' : 'gap'}, `;
+      // A former primary that comes back is recorded again, beside the promoted cluster.
+      const overlaps = from < (windows[i - 1]?.to ?? from);
+      const link = continues
+        ? 'then a switchover'
+        : overlaps
+          ? 'and in another timeline'
+          : 'then a gap';
+      const transition = i === 0 ? '' : `, ${link}, `;
       return `${transition}${formatTime(from)} (revision ${from_revision}) to ${formatTime(to)}`;
     })
     .join('');

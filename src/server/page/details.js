@@ -64,7 +64,7 @@ export function renderRestorable({ history, archive }) {
  * @returns {[string, string]}
  */
 function periodRow({ from, to, from_revision, continues }, position) {
-  const later = continues ? 'and without a gap' : 'and after a gap';
+  const later = continues ? 'and without a gap' : 'and separately';
   return [
     position === 0 ? 'can be restored' : later,
     `${from} (revision ${exact(from_revision)}) to ${to}`,

@@ -78,9 +78,12 @@ function assessProof(
 ): ArchiveFinding[] {
   const subject = 'proof';
   if (problem !== undefined) {
-    const evidence = `the archive's proof has not passed: ${problem.text}`;
-    const state = problem.code === 'ARCHIVE_DAMAGED' ? 'bad' : 'warning';
-    return [{ subject, state, evidence, ...adviceFor(problem, configuration) }];
+    // If damage affects the newest moment, the loss grows until the service has stored a new base.
+    const evidence =
+      problem.code === 'ARCHIVE_DAMAGED'
+        ? `the archive has lost some earlier moments, which is shown for an hour: ${problem.text}`
+        : `the archive's proof has not passed: ${problem.text}`;
+    return [{ subject, state: 'warning', evidence, ...adviceFor(problem, configuration) }];
   }
   if (proven_at !== undefined && nowMs - Date.parse(proven_at) < UNPROVEN_MS) return [];
   const evidence = `the archive has not been proven ${proven_at ? `since ${formatTime(proven_at)}` : 'yet'}`;
@@ -130,7 +133,8 @@ export function describeArchive(
   const tone = worst === undefined ? 'good' : worst.state === 'bad' ? 'bad' : 'warning';
   const [oldest] = periods;
   if (oldest === undefined || loss === undefined) {
-    const text = archive.periods === undefined ? 'Unknown' : 'Nothing yet';
+    const nothing = oldest === undefined ? 'Nothing yet' : 'Nothing of this cluster';
+    const text = archive.periods === undefined ? 'Unknown' : nothing;
     return { state: tone, text, detail: `The archive is in ${url}.` };
   }
   const gaps = periods.slice(1).filter(({ continues }) => !continues).length;

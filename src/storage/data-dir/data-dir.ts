@@ -406,6 +406,11 @@ export class DataDir {
     return join(this.root.path, 'archive-consent');
   }
 
+  /** Left by a failed `check`, so that the service proves the archive now. */
+  get proofRequest(): string {
+    return join(this.root.path, 'archive-proof-request');
+  }
+
   /** A recent slice that was stored in the archive. */
   get archivedSlice(): string {
     return join(this.root.path, 'archived-slice.json');

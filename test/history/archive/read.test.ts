@@ -284,6 +284,22 @@ describe('a lost end', () => {
     expect(await refusal(archive, at(20))).toMatch(/^ARCHIVE_DAMAGED: .* is missing/);
   });
 
+  test('is no longer a fault once the service has recorded it', async () => {
+    const archive = await simple(5);
+    archive.fields = { damaged: [{ first: 5, last: 5, intact_ms: minute(4) }] };
+    await archive.begin(8);
+    archive.alter(sliceName(5), () => undefined);
+    expect(await restored(archive, LATEST)).toMatchObject({ index: 8, warnings: [] });
+  });
+
+  test('is damage if an archive that was proven has no base', async () => {
+    const archive = await simple(1);
+    archive.fields = { proven_ms: minute(1) };
+    await archive.writeUpTo(2);
+    archive.alter(archive.bases[0] ?? '', () => undefined);
+    await expect(open(archive)).rejects.toMatchObject({ code: 'ARCHIVE_DAMAGED' });
+  });
+
   test('is noticed if a base outlasts the newest slices', async () => {
     const archive = await (await simple(5)).addBase();
     archive.alter(sliceName(6), () => undefined);

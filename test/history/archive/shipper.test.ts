@@ -224,6 +224,45 @@ describe('a failing store', () => {
     });
   });
 
+  test.each([
+    ['everything', () => store.objects.clear()],
+    ['its newest slice', () => store.objects.delete(newestSlice())],
+  ])('a store that has lost %s is noticed at the next write', async (_, lose) => {
+    const host = await shipping();
+    await host.write(1);
+    await host.shipped();
+    lose();
+    await host.write(1);
+    await runUntil(() => codesOf(host).includes('ARCHIVE_DAMAGED'), 20_000);
+    await host.shipped();
+    expect(await keysIn(store)).toBe(5);
+  });
+
+  test('a start notices a hole after the newest base', async () => {
+    const host = await shipping();
+    for (const _ of [2, 3]) {
+      await host.write(1);
+      await host.shipped();
+    }
+    await host.stop();
+    store.objects.delete(sliceName(2));
+    await host.start().shipped();
+    expect(codesOf(host)).toEqual(['ARCHIVE_DAMAGED']);
+    expect(await keysIn(store)).toBe(5);
+  });
+
+  test.each(['create', 'read'])('a store that hangs at a %s is named as the cause', async kind => {
+    const host = await shipping();
+    const { promise: released, resolve: release } = Promise.withResolvers<void>();
+    store.before = request => (request === kind ? released : undefined);
+    await host.write(1);
+    await runUntil(() => host.status.problem, 30_000);
+    expect(host.errors).toMatchObject([{ code: 'ARCHIVE_STORE', message: /has not answered/ }]);
+    release();
+    await host.shipped();
+    expect(host.status.problem).toBeUndefined();
+  });
+
   test('a store that overwrites gets no slice', async () => {
     store.before = (request, name) => void (request === 'create' && store.objects.delete(name));
     const host = (await Host.create(store, 3)).start();
@@ -294,6 +333,7 @@ describe('another primary', () => {
     await runFor(5_000);
     expect(host.errors).toMatchObject([{ code: 'ARCHIVE_REFUSED', message: reason }]);
     expect([...store.objects.keys()]).toEqual(before);
+    expect(host.status.loss_seconds === undefined).toBe(clusterId !== CLUSTER_ID);
 
     await consentToFollow(host.recording.dataDir);
     await host.shipped();

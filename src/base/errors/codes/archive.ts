@@ -2,7 +2,7 @@ import { APPLIES } from '../../model/configuration.ts';
 import type { ErrorSection } from './description.ts';
 
 const SERVICE_GOES_ON =
-  'A command fails. The service reports it, and keeps replicating and recording.';
+  'A command fails. The service reports it, and keeps replicating and recording';
 
 /** Errors of writing, proving and reading an archive. */
 export const ARCHIVE_ERRORS = {
@@ -12,7 +12,7 @@ export const ARCHIVE_ERRORS = {
     action:
       'Check --archive, --archive-endpoint and the credentials. The store must allow creating, reading and listing objects and their versions. The service continues by itself once the store responds, but needs a restart for new options or variables.',
     effect: 'retried',
-    effectText: 'A command fails. The service keeps trying, and replication is not affected.',
+    effectText: 'A command fails. The service keeps trying, and replication is not affected',
     appliesTo: APPLIES.etcdSource,
   },
   ARCHIVE_KEY: {
@@ -27,7 +27,7 @@ export const ARCHIVE_ERRORS = {
     what: 'An object of the archive is missing, truncated or altered, or belongs to another archive.',
     why: 'The message names the object. The moments from there to the next base cannot be restored. No file was written and no key was changed.',
     action:
-      'Choose a target that the message names. Then find out what has changed the object, such as a lifecycle rule that expires objects before --archive-retention has passed.',
+      'Find out what has changed the object, such as a lost mount or a lifecycle rule that expires objects before --archive-retention has passed. The service stores a new base by itself once it knows of the damage: `etcd-syncer check` on its host tells it. To restore, choose a moment outside the damage.',
     effect: 'stops',
     effectText: SERVICE_GOES_ON,
     appliesTo: APPLIES.etcdSource,

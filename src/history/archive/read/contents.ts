@@ -14,6 +14,7 @@ import { reachOf, type SliceHeader } from '../format/header.ts';
 import { type ArchivedBase, baseName, sliceName } from '../format/names.ts';
 import { type Announcement, readHeader } from '../objects.ts';
 import type { Store } from '../stores/store.ts';
+import { hasDamagedSlice } from '../upkeep/damage.ts';
 
 /* Finds out what can be restored, from names and headers. None of this needs the key. */
 
@@ -65,8 +66,12 @@ export async function readContents(
   const number = listed.bases.at(-1)?.announcer ?? 0;
   if (number > listed.newest)
     unreadable.push({ number, error: damagedObject(sliceName(number), 'is missing') });
+  // The periods already leave out the damage that the service has recorded.
+  const recorded = listed.ends.at(-1)?.damaged ?? [];
   const faults = [
-    ...unreadable.map(({ error }) => error.message),
+    ...unreadable.flatMap(each =>
+      hasDamagedSlice(recorded, each.number) ? [] : each.error.message,
+    ),
     ...results.filter(each => typeof each === 'string'),
   ];
   const catalog = { ...listed, bases, unreadable };
@@ -141,6 +146,12 @@ function nothingToRestore(
   if (damage !== undefined)
     return new SyncerError('ARCHIVE_DAMAGED', `nothing can be restored: ${damage}`);
   const newest = ends.at(-1);
+  // A proof needs a base, so this is no first upload.
+  if (newest?.proven_ms !== undefined)
+    return new SyncerError(
+      'ARCHIVE_DAMAGED',
+      'nothing can be restored: the bases are lost or damaged',
+    );
   const text = newest ? lacksBase(newest) : `${url} holds no archive: check --archive`;
   return new SyncerError('HISTORY_NO_BASE', text);
 }

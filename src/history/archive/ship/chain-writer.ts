@@ -2,17 +2,18 @@ import { SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
 import { backoffMs } from '../../../base/util/backoff.ts';
 import { orAborted } from '../../../base/util/or-aborted.ts';
 import { pause } from '../../../base/util/pause.ts';
-import { readUnlessLonger } from '../../../base/util/read-at-most.ts';
 import { basesOf, type Catalog, type StoredCatalog } from '../catalog.ts';
-import { damagedObject, orDamage } from '../format/errors.ts';
+import { orDamage } from '../format/errors.ts';
 import type { HeaderFields, SliceHeader } from '../format/header.ts';
 import { type ArchivedBase, baseName, sliceName } from '../format/names.ts';
 import { type SliceContents, sealSlice } from '../format/slice.ts';
-import { readHeader, readSlice } from '../objects.ts';
+import { chunksOf, readHeader } from '../objects.ts';
 import type { Store } from '../stores/store.ts';
 import { Joins } from './joins.ts';
 
 const BACKOFF = { firstMs: 500, maxMs: 15_000 };
+/** A store's own timeouts take minutes, and a folder on a dead mount has none. */
+const ANSWER_SECONDS = 20;
 
 export class LostRace extends SyncerError {
   constructor(url: string) {
@@ -105,20 +106,21 @@ export class ChainWriter {
     return lowest;
   }
 
-  /** Returns the damage of a slice, unless retention has given it up. */
+  /** Returns the damage of a slice's header, unless retention has given it up. */
   async findDamage(number: number, signal: AbortSignal): Promise<SyncerError | undefined> {
     if (this.head === undefined || number < this.head.oldest) return undefined;
-    const slice = await orDamage(readSlice(this.#store, number, signal));
-    return slice instanceof SyncerError ? slice : undefined;
+    const read = () => orDamage(readHeader(this.#store, number, signal));
+    const header = await this.#persistBrief(sliceName(number), signal, read);
+    return header instanceof SyncerError ? header : undefined;
   }
 
   /** Throws ARCHIVE_DAMAGED if the newest base is gone. The catalog is then outdated. */
   async requireBase(signal: AbortSignal): Promise<void> {
     const base = this.bases.at(-1);
     if (base === undefined) return;
-    const body = await this.#store.read(baseName(base), signal, 1);
-    if (body === undefined) throw damagedObject(baseName(base), 'is missing');
-    await readUnlessLonger(body, 1);
+    const name = baseName(base);
+    const read = () => Array.fromAsync(chunksOf(this.#store, name, signal, { firstBytes: 1 }));
+    await this.#persistBrief(name, signal, read);
   }
 
   async #append(
@@ -143,7 +145,7 @@ export class ChainWriter {
     );
     const name = sliceName(number);
     // Each attempt has the same bytes, so one whose response was lost is recognized.
-    const isOurs = await this.#persist(name, signal, async () => {
+    const isOurs = await this.#persistBrief(name, signal, async () => {
       if ((await this.#store.create(name, bytes, signal)) === 'created') return true;
       return (await readHeader(this.#store, number, signal)).id === header.id;
     });
@@ -157,6 +159,16 @@ export class ChainWriter {
     return header;
   }
 
+  /** For a request that should take moments. A longer one goes on, but counts as a failure meanwhile. */
+  async #persistBrief<T>(name: string, signal: AbortSignal, attempt: () => Promise<T>): Promise<T> {
+    const text = `${this.#store.url} has not answered a request for ${name} within ${ANSWER_SECONDS} s: check the store and the link to it`;
+    const timer = setTimeout(
+      () => this.#failures.has(name) || this.#fail(name, new SyncerError('ARCHIVE_STORE', text)),
+      ANSWER_SECONDS * 1_000,
+    );
+    return await this.#persist(name, signal, attempt).finally(() => clearTimeout(timer));
+  }
+
   async #persist<T>(name: string, signal: AbortSignal, attempt: () => Promise<T>): Promise<T> {
     using _ = { [Symbol.dispose]: () => void this.#failures.delete(name) };
     for (let failures = 1; ; failures += 1) {
@@ -166,10 +178,14 @@ export class ChainWriter {
       } catch (cause) {
         const error = toSyncerError(cause);
         if (signal.aborted || error.code !== 'ARCHIVE_STORE') throw cause;
-        this.#failures.set(name, error);
-        if (failures === 1) this.#onFailure(error);
+        this.#fail(name, error);
       }
       await pause(backoffMs(failures, BACKOFF), signal);
     }
+  }
+
+  #fail(name: string, error: SyncerError): void {
+    if (!this.#failures.has(name)) this.#onFailure(error);
+    this.#failures.set(name, error);
   }
 }

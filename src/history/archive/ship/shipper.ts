@@ -62,10 +62,12 @@ export class Shipper {
     const periods = catalog && periodsOf(catalog);
     const provenMs = catalog?.ends.at(-1)?.proven_ms;
     const problem = this.#session?.problem ?? this.#problem;
+    const isForeign =
+      problem?.code === 'ARCHIVE_REFUSED' && catalog?.ends.at(-1)?.cluster !== role.primary;
     return {
       state: problem ? 'blocked' : this.#session ? 'shipping' : 'opening',
       periods,
-      loss_seconds: this.#lossSeconds(periods?.at(-1)),
+      loss_seconds: isForeign ? undefined : this.#lossSeconds(periods?.at(-1)),
       proven_at: provenMs === undefined ? undefined : new Date(provenMs).toISOString(),
       problem: problemOf(problem),
     };

@@ -1,9 +1,11 @@
 import { SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
+import { orDamage } from '../format/errors.ts';
 import type { SliceHeader } from '../format/header.ts';
+import { findHole, readSlice } from '../objects.ts';
 import type { ChainWriter } from './chain-writer.ts';
 import type { ShipperOptions } from './options.ts';
 
-/** The archive is checked for having vanished after this many slices, or this long. */
+/** The base is looked for after this many slices, or this long. The previous slice is also after new entries. */
 const CHECK = { slices: 32, ms: 20 * 60_000 };
 
 /** Tracks whether the head's timeline may go on, and why there is a gap after it. */
@@ -15,6 +17,7 @@ export class Soundness {
   /** Why there is a gap after this timeline. */
   #gap: { readonly timeline: number; readonly error: SyncerError } | undefined;
   #checked = { number: 0, atMs: 0 };
+  #checkedIndex = 0;
 
   constructor(options: Pick<ShipperOptions, 'store' | 'errors'>, chain: ChainWriter) {
     this.#options = options;
@@ -43,19 +46,22 @@ export class Soundness {
     const damage =
       Math.max(stored, this.#chain.nextNumber - 1) > number
         ? new SyncerError('ARCHIVE_DAMAGED', text)
-        : await this.#chain.findDamage(number, signal);
+        : await this.#findDamageSinceBase(signal);
     if (damage !== undefined) this.end(damage);
     this.#checked = { number, atMs: performance.now() };
+    this.#checkedIndex = this.#chain.head?.last ?? 0;
   }
 
-  /** Throws ARCHIVE_DAMAGED if the newest base is gone. */
+  /** A store that has lost objects still takes new ones. Throws ARCHIVE_DAMAGED if the newest base is gone. */
   async checkIfDue(head: SliceHeader, signal: AbortSignal): Promise<void> {
     const { number, atMs } = this.#checked;
-    if (head.number - number < CHECK.slices && performance.now() - atMs < CHECK.ms) return;
-    this.#checked = { number: head.number, atMs: performance.now() };
-    await this.#chain.requireBase(signal);
-    // A store that has lost its newest objects still takes new ones, so an earlier head is read.
-    const damage = await this.#chain.findDamage(Math.max(number, head.began), signal);
+    const isDue = head.number - number >= CHECK.slices || performance.now() - atMs >= CHECK.ms;
+    if (!isDue && head.last === this.#checkedIndex) return;
+    this.#checkedIndex = head.last;
+    if (isDue) this.#checked = { number: head.number, atMs: performance.now() };
+    const earlier = Math.max(isDue ? number : head.number - 1, head.began);
+    const damage = await this.#chain.findDamage(earlier, signal);
+    if (isDue || damage !== undefined) await this.#chain.requireBase(signal);
     if (damage !== undefined) this.end(damage);
   }
 
@@ -89,6 +95,14 @@ export class Soundness {
     const timeline = this.#timeline;
     if (this.#gap?.timeline !== timeline) this.#options.errors.report(error);
     this.#gap = { timeline, error };
+  }
+
+  async #findDamageSinceBase(signal: AbortSignal): Promise<SyncerError | undefined> {
+    const [{ store }, { head, bases }] = [this.#options, this.#chain];
+    if (head === undefined) return undefined;
+    const slice = await orDamage(readSlice(store, head.number, signal));
+    if (slice instanceof SyncerError) return slice;
+    return await findHole(store, bases.at(-1)?.firstSlice ?? head.number, head.number, signal);
   }
 
   get #timeline(): number {
