@@ -1,6 +1,6 @@
 import { formatBytes, formatCount, formatCountOf, formatTime } from '../../base/util/units.ts';
 import type { ArchiveProblem, Period } from '../../history/archive/status.ts';
-import type { CheckedObjects } from '../../history/archive/upkeep/check-objects.ts';
+import { type CheckedObjects, describeHidden } from '../../history/archive/upkeep/check-objects.ts';
 import type { Comparison } from '../proof/compare.ts';
 
 /** `archive` in the output of `check --json`. It names no key of the cluster, so it may be filed. */
@@ -77,6 +77,7 @@ export function describeReport(report: ArchiveReport): string[] {
     comparison?.result === 'equal' && describeEqual(comparison),
     objects &&
       `Read ${formatCount(objects.slices_read)} of ${formatCountOf(objects.slices_listed, 'slice')} and ${formatCount(objects.bases_read)} of ${formatCountOf(objects.bases_listed, 'base')}, and listed the rest.`,
+    objects && objects.hidden > 0 && `Warning: ${describeHidden(objects)}.`,
     isLocal && 'Nothing was decrypted. To test the key too, add --archive-identity=FILE.',
     CONCLUSIONS[report.result],
     ...problems.map(({ code, text }) => `  ${code}: ${text}`),

@@ -13,7 +13,11 @@ import type { ArchivedBase } from '../../history/archive/format/names.ts';
 import type { Replayed, Shipper } from '../../history/archive/ship/shipper.ts';
 import { type ArchiveProblem, problemOf } from '../../history/archive/status.ts';
 import type { Store } from '../../history/archive/stores/store.ts';
-import { checkObjects, firstUnproven } from '../../history/archive/upkeep/check-objects.ts';
+import {
+  checkObjects,
+  describeHidden,
+  firstUnproven,
+} from '../../history/archive/upkeep/check-objects.ts';
 import { currentBase, unprovenSpan, withDamage } from '../../history/archive/upkeep/damage.ts';
 import {
   type Boundary,
@@ -173,6 +177,8 @@ export class Prover {
       { readFrom: firstUnproven(catalog) },
       signal,
     );
+    if (checked.hidden > 0)
+      this.#options.errors.report(new SyncerError('ARCHIVE_DAMAGED', describeHidden(checked)));
     const [fault] = checked.faults;
     if (fault !== undefined) {
       const error = new SyncerError('ARCHIVE_DAMAGED', fault.reason, { faults: checked.faults });

@@ -106,6 +106,7 @@ async function restoreAndPrint(
   if (isPartial)
     print(process.stderr, `warning: the writes after revision ${restored.revision} are missing\n`);
   else if (isLatest && !isArchiveEnd) warnOfLaterWrites(input, restored);
+  if (isLatest) warnIfEmptied(timelines, restored);
 
   // Clients have seen later revisions. These flags skip them, and make every watcher list again.
   const bump = REVISION_MARGIN + Math.max(0, highestRevision - restored.revision);
@@ -134,6 +135,16 @@ async function restoreAndPrint(
   printResult(flags, report, () => describe(out, restored, used, commands));
   await input.confirmKey?.(timeline);
   requireNoGap(restored, target);
+}
+
+/** After a `resync`, a primary that was wiped has the newest timeline. */
+function warnIfEmptied(timelines: readonly Timeline[], { timeline, keys }: Restored): void {
+  const previous = timelines.findLast(({ id }) => id < timeline.id);
+  if (previous === undefined) return;
+  const hasGoneBack =
+    timeline.clusterId === previous.clusterId && timeline.start.revision < previous.start.revision;
+  const text = `the primary may have been emptied. For its data before that, add --timeline=${previous.id}`;
+  if (keys === 0 || hasGoneBack) print(process.stderr, `warning: ${text}\n`);
 }
 
 /** What an archive has lost may be days of writes, so only --timeline settles for the state before. */

@@ -11,6 +11,8 @@ export class MemoryStore implements Store {
   readonly requests: string[] = [];
   now = (): number => Date.now();
   allowsDeletes = true;
+  /** As if a versioned bucket had preserved them. */
+  readonly hidden = new Set<string>();
   /** May throw or wait. A fault in `after` is a lost response. */
   before: (request: Request, name: string) => void | Promise<void> = () => undefined;
   after: (request: Request, name: string) => void | Promise<void> = () => undefined;
@@ -20,7 +22,13 @@ export class MemoryStore implements Store {
     const found = [...this.objects].filter(([name]) => name.startsWith(folder) && name > after);
     found.sort(([a], [b]) => (a < b ? -1 : 1));
     for (const [name, { bytes, storedMs }] of found.slice(0, limit))
-      yield { name, bytes: bytes.length, storedMs, isDeleted: false };
+      yield {
+        name,
+        bytes: bytes.length,
+        storedMs,
+        isDeleted: false,
+        isHidden: this.hidden.has(name),
+      };
   }
 
   async read(name: string, _: AbortSignal, maxBytes?: number) {

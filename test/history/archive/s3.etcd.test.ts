@@ -40,6 +40,7 @@ test('a locked bucket shows the original objects behind overwrites and delete ma
     all.map(name => [name, name.length]),
   );
   expect(listed.map(({ isDeleted }) => isDeleted)).toEqual([true, false, false, false]);
+  expect(listed.map(({ isHidden }) => isHidden)).toEqual([true, true, true, false]);
   expect(await names(store, 'x/', { after: 'x/deleted', limit: 1 })).toEqual(['x/overwritten']);
 });
 

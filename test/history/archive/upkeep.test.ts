@@ -84,6 +84,7 @@ describe('the check of the objects', () => {
     expect(await checkObjects(store, catalog, { readFrom }, signal)).toMatchObject({
       slices_listed: 12,
       slices_read: 4,
+      hidden: 0,
       bases_listed: 3,
       bases_read: 1,
       faults: [],
@@ -235,4 +236,16 @@ test('a key is looked for rarely, until a command has used it', async () => {
   await confirmKeys(store, [{ secret: '', fingerprint: ours }], signal);
   await vi.advanceTimersByTimeAsync(30 * 60_000);
   expect(confirmed).toHaveBeenCalledWith(true);
+});
+
+test('objects that survive only as noncurrent versions are counted, unless they have expired', async () => {
+  const { store, catalog } = await newArchive();
+  for (const name of [sliceName(1), baseAt(1), sliceName(6), baseAt(9)]) store.hidden.add(name);
+  const checked = await checkObjects(
+    store,
+    withHead(catalog, { oldest: 5 }),
+    { readFrom: 9 },
+    signal,
+  );
+  expect(checked).toMatchObject({ hidden: 2, faults: [] });
 });

@@ -6,6 +6,7 @@ import {
   type Action,
   inTurn,
   outrunLog,
+  rebuild,
   recovery,
   rehearsal,
   restorePrimary,
@@ -14,7 +15,7 @@ import { WITH_ARCHIVES } from '../world/situations.ts';
 import type { Stage } from '../world/stage.ts';
 import { feature, WHOLE_LOG } from './feature.ts';
 import { stopClients } from './steps/clients.ts';
-import { must } from './steps/commands.ts';
+import { must, succeeds } from './steps/commands.ts';
 import { given, keeping, until, wait } from './steps/flow.ts';
 import { type Machine, whileKilled, whileStopped } from './steps/machines.ts';
 import { kill, killActive, start, startAll } from './steps/power.ts';
@@ -142,6 +143,21 @@ feature(
     wait(20),
     keeping(stage => countOf(stage, /^store: create bases/), wait(20)),
     must('resync'),
+  ],
+  KEPT,
+);
+feature(
+  'archive-wiped-primary',
+  'a restore warns if the newest timeline is that of a wiped primary',
+  ['archive-watch'],
+  [
+    stopClients,
+    rebuild('primary', 'same ID'),
+    wait(20),
+    must('resync'),
+    startAll,
+    untilArchive(({ periods = [] }) => periods.length === 2),
+    succeeds('restore --out=/restored.db', 'may have been emptied', '--timeline=1'),
   ],
   KEPT,
 );

@@ -4,7 +4,7 @@ import { CHOOSE_DATA, COMPARE_DATA, SRVR } from './common-advice.ts';
 import type { ErrorSection } from './description.ts';
 
 const FOLLOW_IN_ARCHIVE =
-  'If the primary was restored or recreated on purpose, run `etcd-syncer resync`, and start the service: the archive continues with a new timeline. The earlier writes stay in it, and `etcd-syncer restore` gives them back.';
+  'If the primary has lost its data by accident, first get that back with `etcd-syncer restore --out=restored.db`. Once the primary has the data that you want, run `etcd-syncer resync`, and start the service if it has exited. The archive continues with a new timeline, so restoring the earlier writes then needs --timeline.';
 const CORRECT_LOGIN =
   'Correct --source-user and its password (--source-password-file), and restart etcd-syncer.';
 

@@ -169,7 +169,14 @@ export class S3Store implements Store {
         if (pending !== undefined && pending.name !== name) yield pending;
         const isDeleted = pending?.name === name ? pending.isDeleted : !IsLatest;
         const storedMs = LastModified?.getTime() ?? 0;
-        pending = { name, bytes: Size, storedMs, isDeleted, versionId: VersionId };
+        pending = {
+          name,
+          bytes: Size,
+          storedMs,
+          isDeleted,
+          isHidden: !IsLatest,
+          versionId: VersionId,
+        };
       }
       if (!page.IsTruncated) break;
       if (page.NextKeyMarker === KeyMarker && page.NextVersionIdMarker === VersionIdMarker)

@@ -40,6 +40,8 @@ export interface StoredObject {
   readonly storedMs: number;
   /** True if it has been deleted, and only its version in a versioned bucket remains. */
   readonly isDeleted: boolean;
+  /** True if a delete marker or a later version hides it, so that a lifecycle rule may remove it. */
+  readonly isHidden?: boolean;
 }
 
 export type Body = Buffer | { readonly path: string };

@@ -7,7 +7,7 @@ import { damagedObject, orDamage } from '../format/errors.ts';
 import { type Damage, reachOf, type SliceHeader } from '../format/header.ts';
 import { type ArchivedBase, baseName, sliceName } from '../format/names.ts';
 import { listBases, listSlices, readBase, readHeader, readSlice } from '../objects.ts';
-import type { Store } from '../stores/store.ts';
+import type { Store, StoredObject } from '../stores/store.ts';
 import { hasDamagedSlice, intactBases, provenBase, withDamage } from './damage.ts';
 
 const READS_IN_FLIGHT = 4;
@@ -21,6 +21,8 @@ export interface ObjectCounts {
   bases_listed: number;
   bases_read: number;
   bytes_read: number;
+  /** Needed objects that only a versioned bucket's noncurrent versions have preserved. */
+  hidden: number;
 }
 
 export interface CheckedObjects extends Readonly<ObjectCounts> {
@@ -30,6 +32,10 @@ export interface CheckedObjects extends Readonly<ObjectCounts> {
   readonly damaged: readonly Damage[];
   /** When the newest slice was stored, by the store's clock. */
   readonly newestStoredMs: number;
+}
+
+export function describeHidden({ hidden }: ObjectCounts): string {
+  return `someone has deleted or overwritten ${hidden} of the archive's objects. Their originals remain only until the bucket's lock ends and a lifecycle rule removes them: find out who, and replace the store's credentials`;
 }
 
 /** Returns the slice from which on the service's proofs may not have read the objects. */
@@ -65,6 +71,7 @@ class ObjectCheck {
     bases_listed: 0,
     bases_read: 0,
     bytes_read: 0,
+    hidden: 0,
   };
   #damaged: readonly Damage[];
   #newestStoredMs = 0;
@@ -94,11 +101,16 @@ class ObjectCheck {
     const { oldest, number: newest } = this.#head;
     const numbers: number[] = [];
     let expected = oldest;
-    for await (const { number, storedMs } of listSlices(this.#store, oldest - 1, this.#signal)) {
+    for await (const { number, storedMs, isHidden } of listSlices(
+      this.#store,
+      oldest - 1,
+      this.#signal,
+    )) {
       if (number > newest) break;
       await this.#missing(expected, number - 1);
       expected = number + 1;
       this.#newestStoredMs = storedMs;
+      if (isHidden) this.#counts.hidden += 1;
       if (!hasDamagedSlice(this.#damaged, number)) numbers.push(number);
     }
     await this.#missing(expected, newest);
@@ -154,19 +166,24 @@ class ObjectCheck {
 
   async #checkBases(readFrom: number): Promise<void> {
     const listed = await listBases(this.#store, this.#signal);
-    const sizes = new Map(listed.map(({ name, bytes }) => [name, bytes]));
+    const byName = new Map(listed.map(object => [object.name, object]));
     for (const base of intactBases(this.#catalog)) {
       const { announcer, timeMs } = base;
-      const error = await orDamage(this.#checkBase(base, sizes, announcer >= readFrom));
+      const error = await orDamage(this.#checkBase(base, byName, announcer >= readFrom));
       if (error instanceof SyncerError)
         this.#add(error, { first: announcer, last: announcer, intact_ms: timeMs, only_base: true });
     }
   }
 
   /** Throws ARCHIVE_DAMAGED. */
-  async #checkBase(base: ArchivedBase, sizes: Map<string, number>, reads: boolean): Promise<void> {
+  async #checkBase(
+    base: ArchivedBase,
+    listed: Map<string, StoredObject>,
+    reads: boolean,
+  ): Promise<void> {
     const name = baseName(base);
-    const bytes = sizes.get(name);
+    const { bytes, isHidden } = listed.get(name) ?? {};
+    if (isHidden) this.#counts.hidden += 1;
     if (bytes === undefined) throw damagedObject(name, 'is missing');
     this.#counts.bases_listed += 1;
     const announcer = await this.#headerOf(base.announcer);
