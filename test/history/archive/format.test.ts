@@ -2,6 +2,7 @@ import { hash, randomBytes } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { chacha20poly1305 as reference } from '@noble/ciphers/chacha.js';
+import { generateHybridIdentity, identityToRecipient } from 'age-encryption';
 import { describe, expect, test } from 'vitest';
 import { encodeHeader, headerLength } from '../../../src/history/archive/format/header.ts';
 import {
@@ -152,6 +153,11 @@ describe('an identity file', () => {
 
 test('a new key is of the kind that every release of age reads and makes', async () => {
   expect((await generateKeyPair()).recipient).toMatch(/^age1[a-z0-9]{58}$/);
+});
+
+test('keys of two kinds are refused with the way out', async () => {
+  const postQuantum = await identityToRecipient(await generateHybridIdentity());
+  await expect(validateRecipients([recipient, postQuantum])).rejects.toThrow('age-keygen -pq');
 });
 
 test('a mistyped recipient is refused', async () => {

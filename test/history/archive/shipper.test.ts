@@ -110,6 +110,16 @@ describe('one writer', () => {
     expect(host.status.loss_seconds).toBeGreaterThanOrEqual(20);
   });
 
+  test('a restart at rest does not postpone the empty slice', async () => {
+    const host = await shipping();
+    await host.stop();
+    const { size } = store.objects;
+    vi.advanceTimersByTime(230_000);
+    await host.start().shipped();
+    await runFor(20_000);
+    expect(store.objects.size).toBe(size + 1);
+  });
+
   test('a slice with a multiple of 32 repeats its predecessors', async () => {
     const host = (await Host.create(store, 1)).start({ intervalMs: 1_000 });
     await host.shipped();

@@ -7,7 +7,7 @@ export function recipientOf(identity: string): string {
   return `age1${hash('sha256', identity).slice(0, 58)}`;
 }
 
-export async function generateIdentity(): Promise<string> {
+export async function generateX25519Identity(): Promise<string> {
   return `AGE-SECRET-KEY-1${randomBytes(29).toString('hex').toUpperCase()}`;
 }
 

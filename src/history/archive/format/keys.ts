@@ -31,7 +31,9 @@ export async function validateRecipients(recipients: readonly string[]): Promise
   try {
     if (recipients.length > 0) await encrypterFor(recipients).encrypt('');
   } catch (cause) {
-    const text = `--archive-recipient is not a usable public key of age: ${errorText(cause)}`;
+    const isMixed = new Set(recipients.map(each => each.startsWith('age1pq1'))).size > 1;
+    const advice = isMixed ? '. Make all keys with `age-keygen -pq`, or all without -pq' : '';
+    const text = `--archive-recipient is not a usable public key of age: ${errorText(cause)}${advice}`;
     throw new SyncerError('ARCHIVE_KEY', text, {}, { cause });
   }
 }

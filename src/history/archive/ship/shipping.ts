@@ -55,8 +55,12 @@ export class Shipping {
   }
 
   get isDue(): boolean {
-    const waitMs = this.tail.hasEntries ? this.#intervalMs - EARLY_MS : REST_MS;
-    return this.tail.hasBacklog || performance.now() - this.#sliceAtMs >= waitMs;
+    const { head, tail } = this;
+    // After a restart, the newest slice may be old, or may not yet say that the outage is over.
+    const isOutdated = head.complete_ms !== undefined || Date.now() - head.time_ms >= REST_MS;
+    const hasNews = tail.hasEntries || (isOutdated && tail.hasMarks);
+    const waitMs = hasNews ? this.#intervalMs - EARLY_MS : REST_MS;
+    return tail.hasBacklog || performance.now() - this.#sliceAtMs >= waitMs;
   }
 
   /** Reads the new marks. Both timelines must have just been listed. */
