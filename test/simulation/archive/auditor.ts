@@ -6,7 +6,7 @@ import type { AppliedState } from '../etcd/applied-state.ts';
 import { decodeDatabase } from '../etcd/database.ts';
 import { ALL_KEYS } from '../etcd/store/store.ts';
 import { StoredFile } from '../machine/disk.ts';
-import { shown } from '../world/ledger.ts';
+import { shown, type Value } from '../world/ledger.ts';
 import type { Outcome } from '../world/process.ts';
 import { Service } from '../world/service.ts';
 import { APP_PREFIX, ARCHIVE_URL, type ArchiveSetup } from '../world/setup.ts';
@@ -213,7 +213,7 @@ export class Auditor {
       for (const { kv, ...row } of state.store.rowsAfter(revision))
         if (kv.key.startsWith(APP_PREFIX))
           expected.push(
-            `${row.revision} ${shown(kv.key)}=${shown(row.isTombstone ? undefined : kv.value)}`,
+            describeWrite(row.revision, kv.key, row.isTombstone ? undefined : kv.value),
           );
       revision = state.store.revision;
     }
@@ -317,5 +317,9 @@ function contentsOf({ store, leases, auth }: AppliedState, isExact: boolean): st
 function writeIn(line: string): string[] {
   const { type, revision, key_base64: key, value_base64: value } = JSON.parse(line);
   if (type !== 'put' && type !== 'delete') return [];
-  return [`${revision} ${shown(atob(key))}=${shown(type === 'put' ? atob(value) : undefined)}`];
+  return [describeWrite(revision, atob(key), type === 'put' ? atob(value) : undefined)];
+}
+
+function describeWrite(revision: number, key: string, value: Value): string {
+  return JSON.stringify({ revision, key, value });
 }
