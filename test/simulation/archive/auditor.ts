@@ -103,6 +103,12 @@ export class Auditor {
     return status;
   }
 
+  /** For a script that has destroyed objects, once the service can know of that. */
+  forgetClaims(): void {
+    this.#periods.clear();
+    this.#losses.length = 0;
+  }
+
   /** A time in the archive may be off by that much from now on. */
   setClock(service: Service, errorMs: number): void {
     service.clockErrorMs = errorMs;

@@ -15,7 +15,7 @@ import { WITH_ARCHIVES } from '../world/situations.ts';
 import type { Stage } from '../world/stage.ts';
 import { feature, WHOLE_LOG } from './feature.ts';
 import { stopClients } from './steps/clients.ts';
-import { must, succeeds } from './steps/commands.ts';
+import { fails, must, succeeds } from './steps/commands.ts';
 import { given, keeping, until, wait } from './steps/flow.ts';
 import { type Machine, whileKilled, whileStopped } from './steps/machines.ts';
 import { kill, killActive, start, startAll } from './steps/power.ts';
@@ -162,6 +162,25 @@ feature(
   KEPT,
 );
 feature(
+  'archive-failed-check',
+  'after a check has found a hole, the service stores a new base at once',
+  ['archive'],
+  [
+    untilArchive(({ proven_at }) => proven_at),
+    async stage => {
+      const name = 'slices/000000/002';
+      objectsOf(stage).delete(name);
+      await inTurn(
+        succeeds('status --archive=s3://backups/prod', `${name} in the archive is missing`),
+        fails('check', 1, 'FAILED'),
+        untilArchive(({ periods = [] }) => periods.length === 2),
+      )(stage);
+      auditorOf(stage).forgetClaims();
+    },
+  ],
+  KEPT,
+);
+feature(
   'archive-second-writer',
   'a service stands back for a second writer, and refuses to share the archive with another cluster',
   ['archive'],
@@ -205,7 +224,13 @@ feature(
     recovery,
     switchOver,
     recovery,
-    hasPeriods('a raft', 'a raft continued', 'b raft continued'),
+    async stage => {
+      // The new leader may send a snapshot instead of its first entries, which the local history then lacks too.
+      const { history } = await untilArchive(({ state }) => state === 'shipping')(stage);
+      const gaps = history?.windows.filter(each => each.cluster_id[0] === 'b' && !each.continues);
+      const later = gaps?.map(() => 'b raft') ?? [];
+      await hasPeriods('a raft', 'a raft continued', 'b raft continued', ...later)(stage);
+    },
   ],
   { ...KEPT_BESIDE, instances: 2 },
 );
