@@ -107,7 +107,7 @@ export class BesideStandby implements Companion {
   async #follow(): Promise<void> {
     const { config, recorderWatches } = this.#context;
     const previous = this.#duty;
-    this.#duty = nextDuty(previous, this.#facts(), config);
+    this.#duty = nextDuty(previous, await this.#readFacts(), config);
     const { primary, recorder } = this.#duty;
     // A cluster that is promoted a second time has been reseeded meanwhile.
     if (recorder === 'learner' && previous.recorder !== 'learner') this.#isLogOutdated = true;
@@ -119,6 +119,14 @@ export class BesideStandby implements Companion {
     if (this.#recording !== undefined) return;
     this.#failure = undefined;
     if (wanted !== undefined) this.#recording = await this.#record(wanted);
+  }
+
+  /** A passive instance's status has no source, but its watch must know which cluster to record. */
+  async #readFacts(): Promise<PairFacts> {
+    const facts = this.#facts();
+    if (facts.situation !== 'passive' || this.#context.config.source !== 'watch') return facts;
+    const source = await (await this.#currentConfig()).dataDir.clusterId();
+    return { ...facts, clusterIds: { ...facts.clusterIds, source } };
   }
 
   async #record(primary: Primary): Promise<Recording> {

@@ -235,6 +235,14 @@ feature(
   { ...KEPT_BESIDE, instances: 2 },
 );
 
+feature(
+  'archive-watch-takeover',
+  'a passive instance records with its own watch',
+  ['watch-ha'],
+  [killActive, wait(20), startAll, recovery],
+  KEPT_BESIDE,
+);
+
 /* Retention. */
 
 feature(
