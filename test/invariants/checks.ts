@@ -1,4 +1,5 @@
 import type { ProofDifference } from '../../src/archive/proof/compare.ts';
+import type { ProblemKind } from '../../src/archive/check/report.ts';
 import type { CheckName, FailbackCheck } from '../../src/base/errors/check-name.ts';
 import type { ErrorCode } from '../../src/base/errors/error-codes.ts';
 import type { Doubt } from '../../src/check/report.ts';
@@ -270,6 +271,16 @@ const WRONG_RESTORE = test(
 );
 const SERVICE_PROOF = test('archive/proof.etcd.test.ts', 'finds a difference and an altered slice');
 
+const ARCHIVE_FAULTS = script('archive-check-faults/archive');
+
+const ARCHIVE_CHECKS: Rows<ProblemKind> = {
+  damaged: [ARCHIVE_FAULTS],
+  differs: [script('archive-check-differs/archive')],
+  'other-cluster': [ARCHIVE_FAULTS],
+  stale: [script('archive-check-stale/archive')],
+  'not-confirmed': [ARCHIVE_FAULTS],
+};
+
 /** What an archive's proof finds, in the service and in `check`. */
 const PROOFS: Rows<ProofDifference | 'objects' | 'not-confirmed'> = {
   'key-missing': [WRONG_RESTORE],
@@ -296,4 +307,5 @@ export const CHECKS = {
   'fence --test': FENCE,
   '--from-cluster': DOWNLOADS,
   "an archive's proof": PROOFS,
+  "an archive's check": ARCHIVE_CHECKS,
 };

@@ -35,6 +35,13 @@ describe('the next local timeline', () => {
     ['the one from before a failover is not reused', [old, promoted], promoted, 7n, undefined],
     ['those of an outage come in order', [old, promoted, failedBack], old, 7n, promoted],
     ['a new writer takes the newest', [old, promoted, failedBack], undefined, 7n, failedBack],
+    [
+      'that of an undone promotion is not reused',
+      [rolledBack, promoted],
+      rolledBack,
+      8n,
+      undefined,
+    ],
     ['an earlier one that has gone on', [rolledBack, promoted], promoted, 7n, rolledBack],
   ])('%s', (_, timelines, own, primary, expected) => {
     expect(nextTimeline(timelines, own, primary)).toBe(expected);

@@ -1,3 +1,4 @@
+import './archive-beside.ts';
 import './adoptions.ts';
 import './archive.ts';
 import './auth.ts';

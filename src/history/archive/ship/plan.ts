@@ -21,12 +21,15 @@ export function nextTimeline<Local extends TimelineFolder>(
   const newest = timelines.findLast(({ clusterId }) => clusterId === primary);
   if (newest === undefined || newest === own || newest.bases.length === 0) return undefined;
   if (own === undefined) return newest;
-  // Just after a failback, the primary's newest timeline is still the one from before the failover.
-  if (newest.id < own.id) return newest.endMs > own.endMs ? newest : undefined;
+  // Just after a change of roles, the primary's newest timeline is the one from its previous turn.
+  // That has the higher number if an undo has let `own` go on since.
+  const isOutdated = ({ id, clusterId, endMs }: Local): boolean =>
+    (id < own.id || clusterId !== own.clusterId) && endMs <= own.endMs;
+  if (isOutdated(newest)) return undefined;
   // After an outage of the store, several may be waiting.
   const isWaiting = ({ id, bases }: Local): boolean =>
     id > own.id && id < newest.id && bases.some(({ index }) => index > 0);
-  return timelines.find(isWaiting) ?? newest;
+  return timelines.find(each => isWaiting(each) && !isOutdated(each)) ?? newest;
 }
 
 /** Returns the end of `own`, if a switchover has carried its data over to `next`. It may lack that mark. */
