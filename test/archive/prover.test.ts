@@ -1,3 +1,4 @@
+// @module-tag ci
 // @module-tag data-safety
 
 import { existsSync, writeFileSync } from 'node:fs';

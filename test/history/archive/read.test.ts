@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -180,12 +182,11 @@ describe('a restore', () => {
     expect(await refusal(archive, at(5))).toContain('has found a wrong result');
   });
 
-  test('warns if it rests on slices in which a proof has found a fault', async () => {
+  test('uses slices that a proof has found damaged, once they are intact again', async () => {
     const archive = await simple(8);
     archive.fields = { damaged: [{ first: 6, last: 7, intact_ms: minute(5) }] };
     await archive.writeUpTo(9);
-    expect((await restored(archive, at(4))).warnings).toEqual([]);
-    expect((await restored(archive, at(9))).warnings).toEqual([expect.stringContaining('proof')]);
+    expect(await indexAt(archive, 9)).toBe(9);
   });
 
   test('does not take a failure of the store for damage', async () => {

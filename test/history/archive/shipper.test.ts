@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { randomBytes } from 'node:crypto';
 import { readdirSync, renameSync, rmSync, truncateSync } from 'node:fs';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
