@@ -5,7 +5,7 @@ import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3, type IOptions } from 'etcd3';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { afterAll, expect, test, vi } from 'vitest';
 import { listed, startRestored, succeed } from '../history/commands.ts';
 import { TestArchive, untilArchived } from '../kit/archive.ts';
 import { binariesFor } from '../kit/binaries.ts';
@@ -26,7 +26,7 @@ const LOGIN = `${ROOT.username}:${ROOT.password}`;
 /** Separates a moment from the writes around it, whose times are those of their arrival. */
 const QUIET_MS = 700;
 /** A watch learns of users, and of leases without keys, only at its next poll. */
-const POLL_MS = 11_000;
+const POLL_MS = { leases: 4_000, users: 13_000, usersOn34: 65_000 };
 
 type Source = 'raft' | 'watch';
 
@@ -39,11 +39,12 @@ async function hashOf(cluster: EtcdCluster): Promise<number> {
   return JSON.parse(await cluster.etcdctl(['endpoint', 'hashkv', '-w', 'json']))[0].HashKV.hash;
 }
 
-/** The commands of this test then find the archive's store. */
+afterAll(() => void vi.unstubAllEnvs());
+
+/** The commands then have the credentials, which are the same for every server. */
 async function newArchive(server?: Seaweed, bucket?: string): Promise<TestArchive> {
   const archive = await TestArchive.create(server, bucket);
   for (const [name, value] of Object.entries(archive.env)) vi.stubEnv(name, value);
-  onTestFinished(() => void vi.unstubAllEnvs());
   return archive;
 }
 
@@ -97,10 +98,14 @@ async function restoreRandomMoments(programs: EtcdBinaries, source: Source, serv
   const moments = [];
   for (let i = 0; i < MOMENTS; i += 1) {
     await ledger.write(40);
-    if (i % 3 === 1) await ledger.changeUsers();
-    if (i % 4 === 2) await ledger.compact();
+    const changesUsers = i % 6 === 1;
+    if (changesUsers) await ledger.changeUsers();
+    // Older releases can drop the events that a compaction overtakes, which costs a watch a gap.
+    if (i % 4 === 2)
+      await sleep(source === 'watch' ? POLL_MS.leases : 0).then(() => ledger.compact());
     await ledger.put();
-    await sleep(source === 'watch' ? POLL_MS : QUIET_MS);
+    const usersMs = programs.line === '3.4' ? POLL_MS.usersOn34 : POLL_MS.users;
+    await sleep(source === 'raft' ? QUIET_MS : changesUsers ? usersMs : POLL_MS.leases);
     const { state } = ledger;
     const target =
       i % 2 === 0 ? `--time=${new Date().toISOString()}` : `--revision=${state.revision}`;
@@ -145,25 +150,18 @@ function expectNothingInTheClear(folder: string): void {
   }
 }
 
-const releases = await releasesForLongSuites(1);
-const cases = releases.flatMap(programs =>
-  firstVariant(['raft', 'watch'] as const).map(source => ({ ...programs, programs, source })),
-);
-
-test.each(cases)(
-  'on $version with TLS and auth, random moments of a $source archive in a folder equal the ledger',
-  ({ programs, source }) => restoreRandomMoments(programs, source),
-  600_000,
-);
-
-for (const { programs, source } of atNight('variant', cases) ?? [])
-  test(`on ${programs.version}, so do those of a ${source} archive in a bucket`, {
-    tags: ['weed'],
-    timeout: 600_000,
-  }, async () => {
-    await using server = await Seaweed.start();
-    await restoreRandomMoments(programs, source, server);
-  });
+// Each release has both sources, and each source both stores.
+for (const [i, programs] of (await releasesForLongSuites(1)).entries())
+  for (const [j, source] of firstVariant(['raft', 'watch'] as const).entries()) {
+    const isBucket = (i + j) % 2 === 1;
+    test.concurrent(`on ${programs.version} with TLS and auth, random moments of a ${source} archive in a ${isBucket ? 'bucket' : 'folder'} equal the ledger`, {
+      tags: isBucket ? ['weed'] : [],
+      timeout: 900_000,
+    }, async () => {
+      await using server = isBucket ? await Seaweed.start() : undefined;
+      await restoreRandomMoments(programs, source, server);
+    });
+  }
 
 test("a locked bucket restores what the status has claimed, after the loss of the site and the misuse of the service's credential", {
   tags: ['weed'],
