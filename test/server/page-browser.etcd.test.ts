@@ -12,8 +12,11 @@ import { buildStatus } from '../../src/server/status/build-status.ts';
 import type { HistoryResponse } from '../../src/server/status/history.ts';
 import { summaryOf } from '../../src/server/status/overview/summary.ts';
 import type { AssessedStatus, Status } from '../../src/server/status/status.ts';
+import { TestArchive } from '../kit/archive.ts';
 import { Browser, findChromium } from '../kit/browser.ts';
+import { EtcdCluster } from '../kit/cluster.ts';
 import { Pair } from '../kit/pair.ts';
+import { Syncer } from '../kit/syncer.ts';
 import { both } from '../replication/bad-input-helpers.ts';
 import { assess, REPLICA } from './status/example-status.ts';
 import { RECORDED_STATES, recorded } from './status/recorded-states.ts';
@@ -306,3 +309,23 @@ function exampleHistory(factor: number): HistoryResponse {
   });
   return { interval_seconds: 5, points: points.filter((_, i) => i < 300 || i > 330) };
 }
+
+test('the page of an archive alone says what a restore would give, and shows no standby', async () => {
+  using archive = await TestArchive.create();
+  await using primary = await EtcdCluster.start({ programs: both.source });
+  const from = ['--join', `--source-endpoints=${primary.endpoints}`];
+  await using syncer = await Syncer.create([...from, ...archive.writerFlags]);
+  syncer.start();
+  await syncer.until(status => status.archive?.proven_at !== undefined);
+  await using browser = await Browser.start(chromium);
+  await browser.size(1240, 900, 'light');
+  await browser.open(`http://${syncer.httpAddress}/`);
+  await expect
+    .poll(() => textOf(browser, 'archive-text'), POLL_OPTIONS)
+    .toMatch(/^Would lose .*; back to .*; proven/);
+  expect(await textOf(browser, 'verdict-text')).toContain('private key has not been tried');
+  expect(await textOf(browser, 'periods')).toContain('can be restored');
+  expect(await browser.evaluate('document.body.innerText')).not.toMatch(
+    /standby|failover|undefined/i,
+  );
+});
