@@ -93,6 +93,7 @@ test.each(firstVariant(['replica', 'mirror']))(
       code: 3,
       stdout: expect.stringContaining('ARCHIVE_KEY'),
     });
-    expect(instance.output).not.toMatch(/ARCHIVE_[A-Z]+|HISTORY_FAILED/);
+    // The loss of the primary may interrupt a proof, but none may find a difference.
+    expect(instance.output).not.toMatch(/ARCHIVE_(?!PROOF)|HISTORY_FAILED|data differs/);
   },
 );

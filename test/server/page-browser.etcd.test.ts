@@ -140,7 +140,7 @@ test('the page gives the three answers in every state, and a phone breaks no tim
       const answers = () =>
         Promise.all([textOf(browser, 'primary-text'), textOf(browser, 'failover-text')]);
       await expect.poll(answers, POLL_OPTIONS).toEqual([primary.text, failover.text]);
-      const first = `[...document.querySelectorAll('.answer, .verdict')].sort((a, b) => a.offsetTop - b.offsetTop)[0].id`;
+      const first = `[...document.querySelectorAll('.answer:not([hidden]), .verdict')].sort((a, b) => a.offsetTop - b.offsetTop)[0].id`;
       const isProblemElsewhere = primary.state !== 'bad' && verdict.state !== 'good';
       expect(await browser.evaluate(first)).toBe(isProblemElsewhere ? 'verdict' : 'primary');
       expect(await textOf(browser, 'restarts')).not.toContain('grpc-proxy');
