@@ -41,7 +41,7 @@ export async function requestResync(
       'the primary shows no sign of a restore, and no running service has refused the archive: start the service and check its status, or add --force';
     throw new SyncerError('RESYNC_NOT_NEEDED', text);
   }
-  // If only the archive refuses, the recording is right and goes on.
+  // If only the archive refuses, the recording is right and continues.
   if (!dryRun) await (refusal ? consentToFollow(dataDir) : dataDir.resyncRequest.write(reason));
   return { cluster_id: clusterId.toString(16), reason, dry_run: dryRun };
 }

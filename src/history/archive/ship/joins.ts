@@ -25,7 +25,7 @@ export class Joins {
 
     const length = [LARGE_JOIN, SMALL_JOIN].find(each => number % each === 0) ?? 1;
     const fitting = this.#recent.slice(-length).map(({ span }) => span);
-    // A reader goes on with the slice before `first`, which should be a joined one too.
+    // A reader continues with the slice before `first`, which should be a joined one too.
     const spans = fitting.slice(fitting.length > SMALL_JOIN ? fitting.length % SMALL_JOIN : 0);
     return {
       ...(spans[0] ?? own),

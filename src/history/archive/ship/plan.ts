@@ -22,7 +22,7 @@ export function nextTimeline<Local extends TimelineFolder>(
   if (newest === undefined || newest === own || newest.bases.length === 0) return undefined;
   if (own === undefined) return newest;
   // Just after a change of roles, the primary's newest timeline is the one from its previous turn.
-  // That has the higher number if an undo has let `own` go on since.
+  // That has the higher number if an undo has let `own` continue since.
   const isOutdated = ({ id, clusterId, endMs }: Local): boolean =>
     (id < own.id || clusterId !== own.clusterId) && endMs <= own.endMs;
   if (isOutdated(newest)) return undefined;

@@ -44,7 +44,7 @@ export class Shipper {
   /** Why the last session has ended, or none can begin. */
   #problem: SyncerError | undefined;
   #isStandingBack = false;
-  /** How many more races this process may lose before it stands back. */
+  /** How many more races this process may lose before it steps down. */
   #attempts = TAKEOVER_ATTEMPTS;
   #failures = 0;
   /** The slice that `options.stored` has. */

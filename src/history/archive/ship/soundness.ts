@@ -65,7 +65,7 @@ export class Soundness {
     if (damage !== undefined) this.end(damage);
   }
 
-  /** Lets the head's timeline go on until `download` has succeeded. */
+  /** Lets the head's timeline continue until `download` has succeeded. */
   async endAfter(download: () => Promise<void>): Promise<void> {
     const timeline = this.#timeline;
     this.#doubt = { timeline, state: 'waiting' };
