@@ -5,6 +5,7 @@ import { readdirSync, renameSync, rmSync, truncateSync } from 'node:fs';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { consentToFollow } from '../../../src/archive/consent.ts';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
+import { periodsOf, readCatalog } from '../../../src/history/archive/catalog.ts';
 import { fingerprintOf, generateKeyPair } from '../../../src/history/archive/format/keys.ts';
 import { sliceName } from '../../../src/history/archive/format/names.ts';
 import { Workspace } from '../../../src/history/replay/workspace.ts';
@@ -474,6 +475,25 @@ describe('later bases', () => {
     await host.shipped();
     expect(host.head?.continues).toBeUndefined();
     expect(await keysIn(store)).toBe(6);
+  });
+
+  test('a wrong result ends the period at the last base before it', async () => {
+    const host = await shipping();
+    for (let i = 0; i < 2; i += 1) {
+      await host.write(2);
+      await host.shipped();
+      await using replayed = await host.shipper.replayShipped(signal);
+      await host.shipper.publish(replayed, signal);
+    }
+    const facts = { min_lease_ttl: 2, eras: [], readings: [], mistakes: [{ after: 6, last: 7 }] };
+    await factsFile((await host.recording.folder()).dir).write(facts);
+    await host.write(1);
+    await runUntil(() => host.head?.last === 8);
+    const { periods = [] } = host.status;
+    expect(periodsOf(await readCatalog(store, signal))).toEqual(periods);
+    const ends = periods.map(({ to }) => keysIn(store, { kind: 'time', at: Date.parse(to) }));
+    expect(await Promise.all(ends)).toEqual([5]);
+    expect(await keysIn(store, { kind: 'index', at: 6 })).toBe(6);
   });
 
   test('damage to the local log is not shipped, and the next local base ends it', async () => {

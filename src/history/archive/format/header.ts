@@ -65,7 +65,7 @@ const FIELDS = z.object({
   oldest: NATURAL.min(1),
   /** When the latest proof passed. */
   proven_ms: TIME.optional(),
-  /** What proofs have found, oldest first. */
+  /** What proofs and the self-check have found, oldest first. */
   damaged: z.array(DAMAGE).readonly().optional(),
   /** Announces a base, which is stored afterwards. `sha256` and `bytes` are the object's. */
   base: z

@@ -11,7 +11,7 @@ import { damagedObject, orDamage } from '../format/errors.ts';
 import type { SliceHeader } from '../format/header.ts';
 import type { Identity } from '../format/keys.ts';
 import { identitiesFor } from '../format/slice.ts';
-import { ChainReader, type OpenSlice } from './chain-reader.ts';
+import { ChainReader } from './chain-reader.ts';
 import type { AnnouncedBase, Outline } from './contents.ts';
 import type { Downloads } from './downloads.ts';
 import { SliceRun, withNearest } from './slice-run.ts';
@@ -67,16 +67,14 @@ class Parts {
   runOf(base: Base): SliceRun {
     const { end, bases, limitMs, nextMs } = this.#outline;
     this.#reading.admit(end);
+    const own = this.#own(base);
     const options = {
       limitMs,
       resumesMs: (damaged: number) =>
         bases.find(each => each.firstSlice > damaged)?.timeMs ?? nextMs,
-      onUse: (slice: OpenSlice) => this.#refuseIfWrong(slice.header),
+      wrong: this.#reading.faults.find(({ differs, last }) => differs && last >= own.firstSlice),
     };
-    return this.#runs.getOrInsertComputed(
-      base,
-      () => new SliceRun(this.#chain, this.#own(base), options),
-    );
+    return this.#runs.getOrInsertComputed(base, () => new SliceRun(this.#chain, own, options));
   }
 
   async open(base: Base): Promise<ReplayInput> {
@@ -127,17 +125,5 @@ class Parts {
     const target = { kind: 'index', at: base.index } as const;
     await restore([earlier], { target, out, workspace, isBase: true });
     return out;
-  }
-
-  /** Damage to an object shows when that is read. A wrong result does not. */
-  #refuseIfWrong({ first, number }: SliceHeader): void {
-    const wrong = this.#reading.faults.find(
-      each => each.differs && each.first <= number && each.last >= first,
-    );
-    if (wrong === undefined) return;
-    const text =
-      'a proof has found that this part of the archive differs from the primary. If the primary was the one at fault, add --archive-as-of with a time before that proof';
-    const moments = [wrong.intact_ms || this.#outline.previousMs, this.#outline.nextMs];
-    throw withNearest(new SyncerError('ARCHIVE_DAMAGED', text), moments);
   }
 }

@@ -4,16 +4,20 @@ import type { Entry } from '../../../etcd/wire/types.ts';
 import type { SourceFacts } from '../../store/source-facts.ts';
 import { type TimeMark, TimeMarks } from '../../store/time-marks.ts';
 import { damagedObject, orDamage } from '../format/errors.ts';
+import type { Damage } from '../format/header.ts';
 import { type ArchivedBase, sliceName } from '../format/names.ts';
 import type { ChainReader, OpenSlice } from './chain-reader.ts';
+
+const DIFFERS =
+  'a proof has found that this part of the archive differs from the primary. If the primary was the one at fault, add --archive-as-of with a time before that proof';
 
 export interface RunOptions {
   /** See `timeLimitOf`. */
   readonly limitMs: number;
   /** The next moment after a damaged slice that can be restored, if there is one. */
   readonly resumesMs: (damaged: number) => number | undefined;
-  /** Is told of each slice whose entries are about to be used. */
-  readonly onUse: (slice: OpenSlice) => void;
+  /** The first span after the base in which a proof has found a wrong result. */
+  readonly wrong: Damage | undefined;
 }
 
 /** The slices from a base to the end of its timeline, which are read only as far as they are needed. */
@@ -44,6 +48,7 @@ export class SliceRun {
 
   /** Yields the entries after the base. Throws ARCHIVE_DAMAGED, with the nearest moments. */
   async *entries(): AsyncGenerator<readonly Entry[]> {
+    const { wrong, resumesMs } = this.#options;
     let { index } = this.#base;
     for await (const slice of this.#slices(this.#base.firstSlice)) {
       const { number, after, last } = slice.header;
@@ -52,8 +57,16 @@ export class SliceRun {
         throw damagedObject(sliceName(number), `lacks entries ${index + 1} to ${after}`);
       // An entry's mark may be in a later slice. If that is damaged, this loop will say so.
       await this.#readUntil(mark => mark.index >= last);
-      this.#options.onUse(slice);
-      yield slice.entries.slice(index - after);
+      // A joined slice may begin before the span, so the span's time decides.
+      const end = wrong && number >= wrong.first ? this.marks.indexAt(wrong.intact_ms) : last;
+      yield slice.entries.slice(index - after, Math.max(index, end) - after);
+      if (wrong && end < last) {
+        const error = new SyncerError('ARCHIVE_DAMAGED', DIFFERS);
+        throw withNearest(error, [
+          Math.max(wrong.intact_ms, this.#base.timeMs),
+          resumesMs(wrong.last),
+        ]);
+      }
       index = last;
     }
   }

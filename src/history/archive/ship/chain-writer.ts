@@ -5,10 +5,11 @@ import { pause } from '../../../base/util/pause.ts';
 import { basesOf, type Catalog, type StoredCatalog } from '../catalog.ts';
 import { orDamage } from '../format/errors.ts';
 import type { HeaderFields, SliceHeader } from '../format/header.ts';
-import { type ArchivedBase, baseName, sliceName } from '../format/names.ts';
+import { type ArchivedBase, baseName, parseBaseName, sliceName } from '../format/names.ts';
 import { type SliceContents, sealSlice } from '../format/slice.ts';
 import { chunksOf, readHeader } from '../objects.ts';
 import type { Store } from '../stores/store.ts';
+import { withMistakes } from '../upkeep/damage.ts';
 import { Joins } from './joins.ts';
 
 const BACKOFF = { firstMs: 500, maxMs: 15_000 };
@@ -35,6 +36,8 @@ export class ChainWriter {
   readonly #newest: number;
   #catalog: Catalog;
   #joins = new Joins();
+  /** The latest base that this writer has announced. It may not be stored yet. */
+  #announced: ArchivedBase | undefined;
   #broken: { readonly error: unknown } | undefined;
 
   constructor(
@@ -138,8 +141,12 @@ export class ChainWriter {
     });
     const readings = facts.readings.filter(({ index }) => index > start.after);
     const contents = { facts: { ...facts, readings }, marks, entries };
+    if (fields.base) this.#announced = parseBaseName(fields.base.name);
+    const bases = [...this.bases, this.#announced ?? []].flat();
+    const own = bases.filter(({ timeline }) => timeline === fields.timeline);
+    const damaged = withMistakes({ ...fields, number }, facts, own);
     const { header, bytes } = await sealSlice(
-      { ...fields, ...start, number },
+      { ...fields, ...start, number, damaged },
       contents,
       this.#recipients,
     );

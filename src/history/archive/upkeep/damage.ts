@@ -1,5 +1,6 @@
+import { type SourceFacts, trustedUpTo } from '../../store/source-facts.ts';
 import { type Catalog, intactBasesOf } from '../catalog.ts';
-import type { Damage, SliceHeader } from '../format/header.ts';
+import type { Damage, HeaderFields, SliceHeader } from '../format/header.ts';
 import type { ArchivedBase } from '../format/names.ts';
 
 /* Maintains the headers' list of damage, and answers what it leaves intact. Pure. */
@@ -10,7 +11,8 @@ const MAX_SPANS = 16;
 /** Joins spans that touch. If too many remain, it joins the oldest, which only claims less. */
 export function withDamage(known: readonly Damage[], added: Damage): Damage[] {
   const spans: Damage[] = [];
-  for (const span of [...known, added].sort((a, b) => a.first - b.first)) {
+  const sorted = [...known, added].sort((a, b) => a.first - b.first || a.intact_ms - b.intact_ms);
+  for (const span of sorted) {
     const before = spans.at(-1);
     const touches = before && !before.only_base && !span.only_base && span.first <= before.last + 1;
     if (touches) spans.splice(-1, 1, joined(before, span));
@@ -18,6 +20,24 @@ export function withDamage(known: readonly Damage[], added: Damage): Damage[] {
   }
   const [oldest, next, ...rest] = spans;
   return oldest && next && spans.length > MAX_SPANS ? [joined(oldest, next), ...rest] : spans;
+}
+
+/**
+ * A slice's facts are encrypted, so its header must repeat where their mistakes end a replay. The span
+ * begins after the last base before them.
+ *
+ * @param bases those of the slice's timeline, oldest first
+ */
+export function withMistakes(
+  { damaged, began, number }: Pick<HeaderFields, 'damaged' | 'began' | 'number'>,
+  facts: SourceFacts,
+  bases: readonly ArchivedBase[],
+): HeaderFields['damaged'] {
+  const trusted = trustedUpTo(facts, bases[0]?.index ?? Number.POSITIVE_INFINITY);
+  if (trusted === Number.POSITIVE_INFINITY) return damaged;
+  const base = bases.findLast(({ index }) => index <= trusted);
+  const first = base ? Math.min(base.announcer + 1, number) : began;
+  return withDamage(damaged ?? [], { first, last: number, intact_ms: base?.timeMs ?? 0 });
 }
 
 function joined({ first, last, intact_ms, differs }: Damage, later: Damage): Damage {
