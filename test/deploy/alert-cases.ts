@@ -321,7 +321,9 @@ export const ALERT_CASES: readonly AlertCase[] = [
   },
   {
     alert: 'EtcdSyncerArchiveUnproven',
-    change: { [series('etcd_syncer_archive_problem', 'subject="proof"')]: '1x180' },
+    // Damage that the service has repaired is reported for one hour.
+    change: { [series('etcd_syncer_archive_problem', 'subject="proof"')]: '0 1x59 0x119' },
+    hours: 1,
   },
   {
     alert: 'EtcdSyncerGatewayDown',

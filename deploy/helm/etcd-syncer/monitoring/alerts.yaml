@@ -414,9 +414,9 @@ groups:
           runbook: docs/runbooks.md#etcdsyncerarchivestale
 
       - alert: EtcdSyncerArchiveUnproven
-        # A failed proof is repeated by itself.
+        # The service retries a failed proof. It reports repaired damage for only an hour, so the delay must be shorter.
         expr: etcd_syncer_archive_problem{job="etcd-syncer",subject=~"proof|key"} == 1
-        for: 1h
+        for: 45m
         labels: { severity: warning }
         annotations:
           summary: The archive's {{ $labels.subject }} has failed or is not confirmed, so a restore may not work
