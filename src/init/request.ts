@@ -79,7 +79,7 @@ export interface Given {
   readonly passwords: Readonly<Partial<Record<OptionPrefix, string>>>;
 }
 
-/** The address belongs in the gateway's file, and the private key on another host. */
+/** The metrics address belongs in the gateway's file, and the private key on another host. */
 const NOT_FOR_THE_SERVICE: readonly OptionName[] = ['config', 'metricsAddr', 'archiveIdentity'];
 
 /** Collects the flags, etcd-syncer's variables and, for an etcd source, etcdctl's. Throws MissingInput. */
@@ -116,7 +116,7 @@ export function readGiven(flags: InitFlags, environment: NodeJS.ProcessEnv): Giv
   return { settings, passwords };
 }
 
-/** The service has another working directory, and other variables. */
+/** Resolves the folder and the store's address, since the service has another working directory and environment. */
 function readArchive({ archive, archiveEndpoint }: Config, variables: NodeJS.ProcessEnv): Settings {
   if (archive === undefined) return {};
   if (!isBucket(archive)) return { archive: resolve(archive) };
@@ -138,16 +138,52 @@ function refuseEmptyPrefix(given: unknown, flag: 'prefix' | 'exclude-prefix'): v
   throw new SyncerError('CONFIG_INVALID', text, { option: flag, from: `--${flag}` });
 }
 
+interface EndpointsPrompt extends Omit<Question, 'answers'> {
+  readonly problem: string;
+  /** Completes "set --source-endpoints to" or "set --dest-endpoints to". */
+  readonly wanted: string;
+}
+
+const ENDPOINTS_PROMPTS = {
+  source: {
+    problem: 'the primary is not known',
+    wanted: 'a client URL of the cluster to protect',
+    text: 'Client URL of the cluster to protect:',
+    kind: 'endpoints',
+  },
+  dest: {
+    problem: 'the standby is not known',
+    wanted: 'a client URL of the standby',
+    text: 'Client URL of the standby:',
+    kind: 'endpoints',
+  },
+  destOrArchive: {
+    problem: 'neither a standby nor an archive is known',
+    wanted: 'a client URL of the standby, or --archive to s3://BUCKET/PREFIX or a folder',
+    text: "Client URL of the standby, or the archive's s3://BUCKET/PREFIX or /FOLDER:",
+    kind: 'destination',
+  },
+  ensemble: {
+    problem: 'the ZooKeeper ensemble is not known',
+    wanted:
+      'the quorum ports of all voting servers, or --source-client-endpoints to their client ports',
+    text: 'Quorum ports of all voting servers, such as zk1:2888,zk2:2888,zk3:2888:',
+    kind: 'text',
+  },
+} as const satisfies Record<string, EndpointsPrompt>;
+
 function readEndpoints(side: OptionPrefix, config: Config, usesTls: boolean): Settings {
   if (side === 'source' && config.source === 'zookeeper') return readEnsemble(config, usesTls);
   const endpoints = config[`${side}Endpoints`];
   const mayArchive = side === 'dest' && config.source !== 'zookeeper' && !config.archive;
-  if (endpoints.length === 0) throw mayArchive ? missingDestination() : missingEndpoints(side);
+  if (endpoints.length === 0)
+    throw missingEndpoints(side, ENDPOINTS_PROMPTS[mayArchive ? 'destOrArchive' : side]);
   return { [`${side}Endpoints`]: endpoints.map(endpoint => withScheme(endpoint, usesTls)) };
 }
 
 function readEnsemble({ ensemble, sourceClientEndpoints }: Config, usesTls: boolean): Settings {
-  if (ensemble.length + sourceClientEndpoints.length === 0) throw missingEnsemble();
+  if (ensemble.length + sourceClientEndpoints.length === 0)
+    throw missingEndpoints('source', ENDPOINTS_PROMPTS.ensemble);
   const complete = (endpoint: string): string => (usesTls ? withScheme(endpoint, true) : endpoint);
   return {
     ...(ensemble.length > 0 && { sourceEndpoints: ensemble.map(complete) }),
@@ -167,34 +203,12 @@ function withEtcdctl(flags: InitFlags, environment: NodeJS.ProcessEnv): InitFlag
   return { ...flags, ...added, ...(sourceEndpoints && { sourceEndpoints }) };
 }
 
-function missingEndpoints(side: OptionPrefix): MissingInput {
-  const cluster = side === 'source' ? 'the cluster to protect' : 'the standby';
-  const problem = `the ${SIDE_NAMES[side]} is not known`;
-  return new MissingInput(problem, `set --${side}-endpoints to a client URL of ${cluster}`, {
-    answers: `${side}Endpoints`,
-    text: `Client URL of ${cluster}:`,
-    kind: 'endpoints',
-  });
-}
-
-function missingDestination(): MissingInput {
-  const advice =
-    'set --dest-endpoints to a client URL of the standby, or --archive to s3://BUCKET/PREFIX or a folder';
-  return new MissingInput('neither a standby nor an archive is known', advice, {
-    answers: 'destEndpoints',
-    text: "Client URL of the standby, or the archive's s3://BUCKET/PREFIX or /FOLDER:",
-    kind: 'destination',
-  });
-}
-
-function missingEnsemble(): MissingInput {
-  const advice =
-    'set --source-endpoints to the quorum ports of all voting servers, or --source-client-endpoints to their client ports';
-  return new MissingInput('the ZooKeeper ensemble is not known', advice, {
-    answers: 'sourceEndpoints',
-    text: 'Quorum ports of all voting servers, such as zk1:2888,zk2:2888,zk3:2888:',
-    kind: 'text',
-  });
+function missingEndpoints(
+  side: OptionPrefix,
+  { problem, wanted, ...prompt }: EndpointsPrompt,
+): MissingInput {
+  const question = { answers: `${side}Endpoints`, ...prompt } as const;
+  return new MissingInput(problem, `set --${side}-endpoints to ${wanted}`, question);
 }
 
 function missingPassword(side: OptionPrefix, user: string, variable: string): MissingInput {
