@@ -5,8 +5,8 @@ import type { Config } from './options.ts';
 
 /**
  * Throws DATA_DIR if another kind of service has used the data directory. An archive alone trims its
- * log without applying it, which would leave a standby without those entries. And a pair's directory
- * more likely means that --dest-endpoints was forgotten.
+ * log without applying it, which would leave a standby without those entries. An archive alone in
+ * a pair's directory most likely means that --dest-endpoints was forgotten.
  */
 export function requireSameUse(config: Config): void {
   const problem = findOtherUse(config);
@@ -23,7 +23,7 @@ function findOtherUse(config: Config): string | undefined {
   if (!wasArchiveOnly) {
     const isUsed = [log, state, members, switchover, direction.path].some(existsSync);
     return isUsed
-      ? 'belongs to a service with a standby: set --dest-endpoints. To give up the standby instead'
+      ? 'belongs to a service with a standby: set --dest-endpoints. To drop the standby instead'
       : undefined;
   }
   if (config.source === 'watch' && existsSync(log))

@@ -115,7 +115,7 @@ function toConfig(settings: readonly Setting[]): Config {
     forwardsAfterSwitchover,
   } as Config);
   const serviceFlags = serviceFlagsOf(given, settings);
-  // An archive goes on at the promoted cluster.
+  // After a promotion, the service keeps running to archive the promoted cluster.
   const afterPromote = given.afterPromote || given.archive !== undefined;
   const values = { ...given, ...deriveVirtualUrls(given), serviceFlags, afterPromote };
   if (values.source !== 'zookeeper') return { ...values, ensemble: [] };

@@ -31,7 +31,7 @@ export async function prepareArchive(
   return { isContinued: newest !== undefined, allowsDeletes, newKey };
 }
 
-/** A missing parent is probably a volume that is not mounted, in whose place the archive would be lost with the host. */
+/** A missing parent is probably an unmounted volume. Creating it would put the archive on the host's own disk. */
 function createFolder(folder: string, files: NewFiles): void {
   if (!exists(dirname(folder))) {
     const text = `${dirname(folder)} does not exist: mount or create it, or correct --archive`;

@@ -100,7 +100,7 @@ async function restoreRandomMoments(programs: EtcdBinaries, source: Source, serv
     await ledger.write(40);
     const changesUsers = i % 6 === 1;
     if (changesUsers) await ledger.changeUsers();
-    // Older releases can drop the events that a compaction overtakes, which costs a watch a gap.
+    // Older releases can drop the events that a compaction overtakes, which leaves a gap with a watch.
     if (i % 4 === 2)
       await sleep(source === 'watch' ? POLL_MS.leases : 0).then(() => ledger.compact());
     await ledger.put();
@@ -163,7 +163,7 @@ for (const [i, programs] of (await releasesForLongSuites(1)).entries())
     });
   }
 
-test("a locked bucket restores what the status has claimed, after the loss of the site and the misuse of the service's credential", {
+test("a locked bucket restores the periods that the status reported, after the loss of the site and the misuse of the service's credential", {
   tags: ['weed'],
 }, async () => {
   const programs = await binariesFor('3.6');

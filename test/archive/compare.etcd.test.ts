@@ -105,7 +105,7 @@ describe.each(firstRelease(['3.6', '3.4', '3.5', '3.7']))('etcd %s', async relea
     expect(await compare(file, client, 'watch')).toMatchObject({ ...later, hash: 'not-confirmed' });
   });
 
-  test('a compaction during the comparison leaves out only the keys that have changed', async () => {
+  test('a compaction during the comparison skips only the keys that have changed', async () => {
     await using cluster = await EtcdCluster.start({ programs });
     using client = connect(cluster);
     await fill({ endpoints: cluster.endpoints, from: 0, to: 3_000 }, number => `value-${number}.`);
@@ -130,7 +130,7 @@ describe.each(firstRelease(['3.6', '3.4', '3.5', '3.7']))('etcd %s', async relea
   });
 });
 
-test('a restored primary is not confirmed below the revision, and has its hash after a bump', async () => {
+test('a restored primary is not confirmed below the revision, and matches the hash after a revision bump', async () => {
   const programs = await binariesFor('3.6');
   await using old = await EtcdCluster.start({ programs });
   await write(old, 'put', 'a', 'value');

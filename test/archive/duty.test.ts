@@ -35,7 +35,7 @@ function historyOf(cluster_id: string): PairFacts['history'] {
   return { retention_seconds: 1, bytes: 0, limit_bytes: 0, windows: [window] };
 }
 
-test('the source succeeds the other cluster only once that is its standby', () => {
+test("the source counts as the other cluster's successor only once that is its standby", () => {
   expect(after([{}]).primary).toMatchObject({ clusterId: A, predecessors: [B] });
   const connecting = after([{ ...CONNECTING, history: historyOf('a') }]);
   expect(connecting.primary).toMatchObject({ clusterId: A, predecessors: [] });

@@ -118,7 +118,7 @@ test('a primary that is not being followed is not compared', async () => {
   expect(comparisons).toBe(1);
 });
 
-test('a difference ends the timeline, and only its proven part is still claimed', async () => {
+test('a difference ends the timeline, and only its proven part is still listed as restorable', async () => {
   const { host, prover } = await proven();
   await writeSlices(host, 2);
   outcome = 'differs';
@@ -164,7 +164,7 @@ test('a damaged slice is reported once, and stays out of the periods after a res
   expect(host.errors.map(({ message }) => message)).toEqual([text]);
 });
 
-test('a failed check brings one proof forward, which repairs the archive', async () => {
+test('a failed check triggers one early proof, which repairs the archive', async () => {
   const { host } = await proven({ retentionMs: 0 });
   await writeSlices(host, 3);
   store.objects.delete(sliceName((host.head?.number ?? 0) - 2));

@@ -7,7 +7,7 @@ import { useFakeClock } from '../kit/clock.ts';
 const { signal } = new AbortController();
 const AT_REST = { lacks: undefined, intervalMs: 5_000, waitMs: 0 };
 
-test('a check that has taken long goes by the slices stored meanwhile', async () => {
+test('a slow check takes the slices stored meanwhile into account', async () => {
   const archive = await new WrittenArchive().begin(1);
   const head = await readHeader(archive.store, 1, signal);
   useFakeClock();

@@ -31,7 +31,7 @@ test.for<[GivenFlags, string]>([
   expect(() => validate(flags)).toThrow(text);
 });
 
-test('a link does not hide a folder in the data directory, and a similar name is none', () => {
+test('a folder in the data directory is refused even through a symlink, but one with a similar name is not', () => {
   using dir = temporaryFolder();
   const dataDir = join(dir.path, 'data');
   mkdirSync(dataDir);
@@ -40,13 +40,13 @@ test('a link does not hide a folder in the data directory, and a similar name is
   expect(() => validate({ dataDir, archive: `${dataDir}-archive` })).not.toThrow();
 });
 
-test('an archive brings a history of a day, unless another is set', () => {
+test('with an archive, --history-retention defaults to a day', () => {
   expect(loadConfig({}, {}).historyRetention).toBe(0);
   expect(loadConfig(ARCHIVE, {}).historyRetention).toBe(86_400);
   expect(loadConfig({ ...ARCHIVE, historyRetention: '1h' }, {}).historyRetention).toBe(3_600);
 });
 
-test('a relative folder is beside the file, and is stored in full', () => {
+test('a relative folder is resolved against the configuration file, and stored as an absolute path', () => {
   using dir = temporaryFolder();
   const config = join(dir.path, 'config.yaml');
   writeFileSync(config, 'archive: store\n');

@@ -56,18 +56,22 @@ test('so does a sample of the other faults of a replica under --ha', LIMITS, asy
   expect(failures).toEqual([]);
 });
 
-test('an archive restores what it has claimed, after random accidents', LIMITS, async () => {
+test('an archive restores its reported periods after random accidents', LIMITS, async () => {
   const { failures, events } = await run(seeds({ seed: 1, hasArchive: true }, ARCHIVE_SEEDS));
   expect(failures).toEqual([]);
   expect(events).toEqual(expect.arrayContaining(['archive audited', 'store: refusal']));
 });
 
-test('and after a sample of the faults of its first start', LIMITS, async () => {
-  const options = { seed: 1, stride: ARCHIVE_STRIDE, only: 'archive/archive-first-start' };
-  const { failures, events } = await run(sweepCases(simulation, options));
-  expect(failures).toEqual([]);
-  expect(events).toEqual(expect.arrayContaining(['archive audited', 'refusal']));
-});
+test(
+  'an archive restores its reported periods after faults during its first start',
+  LIMITS,
+  async () => {
+    const options = { seed: 1, stride: ARCHIVE_STRIDE, only: 'archive/archive-first-start' };
+    const { failures, events } = await run(sweepCases(simulation, options));
+    expect(failures).toEqual([]);
+    expect(events).toEqual(expect.arrayContaining(['archive audited', 'refusal']));
+  },
+);
 
 test('a seed takes the same course after any other, with or without a trace', LIMITS, async () => {
   const first = await simulation.run({ seed: 2, isTraced: true });

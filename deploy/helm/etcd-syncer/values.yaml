@@ -1,5 +1,5 @@
-# A new installation needs `source`, then `mode` and `destination` for a standby or `archive` for an archive, and either
-# `networkPolicy.members` or `tls.peer`.
+# A new installation needs `source`, and either `networkPolicy.members` or `tls.peer`.
+# A standby also needs `mode` and `destination`, and an archive needs `archive`.
 # See docs/2-set-up/helm.md for an example, and docs/1-learn/concepts.md#choose-a-mode for the sources and modes.
 
 # How the source is read: raft, watch or zookeeper. Defaults to raft.
@@ -58,9 +58,9 @@ archive:
   endpoint: ''
   # Public keys from `age-keygen`. Keep the private keys outside this Kubernetes cluster.
   recipients: []
-  # Name of a Secret whose keys become variables: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_REGION.
+  # Name of a Secret whose keys become environment variables: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_REGION.
   credentialsSecret: ''
-  # For a role instead of that Secret, such as `eks.amazonaws.com/role-arn: arn:aws:iam::123456789012:role/etcd-archive`.
+  # To use an IAM role instead of that Secret, such as `eks.amazonaws.com/role-arn: arn:aws:iam::123456789012:role/etcd-archive`.
   serviceAccountAnnotations: {}
   # Instead of `url`: an existing PersistentVolumeClaim, which becomes the archive's folder. Several pods need ReadWriteMany.
   volumeClaim: ''

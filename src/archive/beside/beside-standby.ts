@@ -17,7 +17,7 @@ import {
 } from '../../server/operations/api.ts';
 import { discardWatchLog } from '../../watch/record/journal.ts';
 import { WatchRecorder } from '../../watch/record/watch-recorder.ts';
-import { Archiver, type ArchiveRole } from '../archiver.ts';
+import { type ArchiveRole, Archiver } from '../archiver.ts';
 import { consentToFollow } from '../consent.ts';
 import { connectPrimary, towardsPrimary } from './connect-primary.ts';
 import { type Duty, NO_DUTY, nextDuty, type Primary } from './duty.ts';
@@ -26,7 +26,7 @@ import { type Duty, NO_DUTY, nextDuty, type Primary } from './duty.ts';
 const POLL_MS = 250;
 /** The problems that only the operator's `resync` ends. */
 const REFUSALS = ['ARCHIVE_REFUSED', 'SOURCE_HISTORY_DIVERGED'];
-/** A mirror's answers to `resync` that leave its standby as it is. */
+/** The errors with which mirror mode reports that its standby needs no `resync`. */
 const STANDBY_NEEDS_NONE = ['RESYNC_NOT_NEEDED', 'DEST_PROMOTED'];
 
 interface Recording {
@@ -46,11 +46,11 @@ export class BesideStandby implements Companion {
   #recording: Recording | undefined;
   /** Why the watch cannot record, until its log is discarded or it starts again. */
   #failure: SyncerError | undefined;
-  /** True if the watch's log belongs to a history that the primary has left. */
+  /** True if the watch's log is from before the primary was restored or reseeded. */
   #isLogOutdated = false;
 
   constructor(context: RunContext, mode: Mode, facts: () => PairFacts) {
-    // The pair's verdict goes by the latest errors, so those of the archive are kept apart.
+    // The pair's verdict is based on the latest errors, so those of the archive are kept apart.
     this.#context = { ...context, errors: new ErrorLog(context.logger, context.metrics) };
     this.#mode = mode;
     this.#facts = facts;

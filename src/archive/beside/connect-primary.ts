@@ -22,7 +22,7 @@ export function towardsPrimary(config: Config, { side }: Pick<Primary, 'side'>):
 }
 
 /**
- * Returns a client of that very cluster, which the caller closes.
+ * Returns a client that is bound to this cluster ID. The caller closes it.
  *
  * @param context in the pair's current direction
  */

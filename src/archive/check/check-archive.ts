@@ -33,7 +33,7 @@ import { whyStale } from './staleness.ts';
 
 export interface ArchiveCheckOptions {
   readonly store: Store;
-  /** Without any, the local history stands in for an encrypted archive's contents. */
+  /** Without any, an encrypted archive's data is restored from the local history instead. */
   readonly identities: readonly Identity[];
   /** Returns a client of the primary, or throws ARCHIVE_REFUSED if that is another cluster. */
   readonly connect: (clusterId: bigint) => Promise<EtcdClient>;
@@ -149,7 +149,7 @@ class ArchiveCheck {
       usable.findLast(({ clusterId }) => source === 'raft' && clusterId === cluster);
     if (local !== undefined) return storedTimeline(local);
     const text =
-      'the archive is encrypted, and this host has no local history of it: pass its private key as --archive-identity, or run the check beside the service that writes it';
+      'the archive is encrypted, and this host has no local history of it: pass its private key as --archive-identity, or run the check on the host of the service that writes it';
     throw new SyncerError('ARCHIVE_KEY', text);
   }
 

@@ -3,7 +3,7 @@ import type { ArchiveProblem, Period } from '../../history/archive/status.ts';
 import { type CheckedObjects, describeHidden } from '../../history/archive/upkeep/check-objects.ts';
 import type { Comparison } from '../proof/compare.ts';
 
-/** `archive` in the output of `check --json`. It names no key of the cluster, so it may be filed. */
+/** `archive` in the output of `check --json`. It names no key of the cluster, so it is safe to keep for audits. */
 export interface ArchiveReport extends Readonly<Evidence> {
   readonly result: ArchiveResult;
   readonly url: string;
@@ -90,6 +90,7 @@ function describeEqual(comparison: Comparison): string {
     name => comparison[name] === 'equal',
   );
   const equal = [formatCountOf(compared, 'key'), ...extras].join(', ');
-  const compacted = skipped > 0 ? ` A compaction left ${formatCountOf(skipped, 'key')} out.` : '';
+  const compacted =
+    skipped > 0 ? ` Skipped ${formatCountOf(skipped, 'key')} because of a compaction.` : '';
   return `Equal to the primary at that revision: ${equal}.${compacted}`;
 }

@@ -19,7 +19,8 @@ interface Expectation {
 }
 
 /**
- * An archive that lacks writes must get another slice, and even one at rest must have a recent one.
+ * Returns why the archive is stale, if it is. One that lacks writes must get another slice in time, and
+ * that of an idle primary must still have a recent slice.
  *
  * @param head the newest slice when the check began
  */
@@ -42,6 +43,6 @@ export async function whyStale(
     if (performance.now() < untilMs) continue;
     const end = formatTime(new Date(reachOf(newest)).toISOString());
     const missing = isBehind ? `, and lacks the primary's revision ${lacks}` : '';
-    return `the archive is stale: it ends at ${end}${missing}. Run \`etcd-syncer status\` beside its service to see why`;
+    return `the archive is stale: it ends at ${end}${missing}. Run \`etcd-syncer status\` on the service's host to see why`;
   }
 }

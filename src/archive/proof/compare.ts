@@ -15,20 +15,20 @@ import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { compareKeys, type KeyDifference } from './compare-keys.ts';
 
 const RETRY_BUDGET_MS = 10_000;
-/** A member applies no writes while it hashes, so it is asked only if that takes a moment. */
+/** A member applies no writes while it hashes, so only a small database is hashed. */
 const MAX_HASHED_BYTES = 128 * 1024 ** 2;
 const HASH_TIMEOUT_MS = 60_000;
 
 export type Outcome = 'equal' | 'differs' | 'not-confirmed';
 
-/** These have no revision, or only sometimes can be compared. So they can fail a proof, but are not required. */
+/** These cannot always be compared at a revision. A difference fails a proof, but a proof can pass without them. */
 type Extra = 'hash' | 'leases' | 'users';
 
 export type ProofDifference = KeyDifference | 'key-count' | Extra;
 
-/** It names no key, so it may be logged and filed. */
+/** It names no key, so it is safe to log and to keep. */
 export interface Comparison extends Readonly<Record<Extra, Outcome>> {
-  /** `equal` means that the keys are, with their values, revisions and leases, and that nothing else differs. */
+  /** `equal` means that the keys match, with their values, revisions and leases, and that nothing else differs. */
   readonly result: Outcome;
   /** Why the result is not `equal`. */
   readonly reason?: string;
@@ -126,7 +126,7 @@ class Comparer {
     return found.hash === (await digestSnapshot(file, signal)).hash ? 'equal' : 'differs';
   }
 
-  /** Another list may mean a later change, unless the auth revision is still the file's. */
+  /** Different users may be due to a later change, unless the auth revision is still the file's. */
   async #users(): Promise<Outcome> {
     const { client, source } = this.#options;
     const restored = this.#snapshot.meta.auth;
@@ -141,7 +141,7 @@ class Comparer {
     return status?.revision === restored.revision ? 'differs' : 'not-confirmed';
   }
 
-  /** A lease may have begun or ended since. But one that a restored key is attached to was there. */
+  /** Leases may have been granted or revoked since, so only a missing lease of a restored key is a difference. */
   async #leases(live: readonly bigint[], attached: ReadonlySet<bigint>): Promise<Outcome> {
     const restored = new Set<bigint>();
     for await (const batch of this.#snapshot.leases()) for (const [id] of batch) restored.add(id);

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
-import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { ErrorLog } from '../../base/errors/error-log.ts';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { backoffMs } from '../../base/util/backoff.ts';
 import { removeFile } from '../../base/util/files.ts';
@@ -108,7 +108,7 @@ export class Prover {
     return catalog && head && basesOf(catalog, head).length > 0 ? { catalog, head } : undefined;
   }
 
-  /** A primary that the archive has lost may have been restored, and is no measure of it. */
+  /** A primary that is not being recorded may have been restored, so a comparison with it proves nothing. */
   get #isFollowing(): boolean {
     const { shipper, intervalMs } = this.#options;
     const { loss_seconds = Number.POSITIVE_INFINITY } = shipper.status;

@@ -176,7 +176,7 @@ export class LearnerRecording implements Recording {
     }
   }
 
-  /** A snapshot goes before the entries after it, or the next start would reset the log to it. */
+  /** Removes a snapshot before trimming the entries after it, or the next start would reset the log to it. */
   async #trim({ log, snapshots }: Storage, installed: number): Promise<void> {
     const { config, history } = this.#context;
     const pending = snapshots.find()?.position.index;

@@ -29,13 +29,14 @@ export async function requestResync(
 ): Promise<ArchiveResync> {
   const { dataDir } = context.config;
   if (!existsSync(dataDir.archiveOnly.path)) {
-    const text = `no service with an archive alone has used ${dataDir}: run this command on its host, as its user, with its --data-dir`;
+    const text = `${dataDir} is not the data directory of an archive without a standby: run this command on the service's host, as its user, with its --data-dir`;
     throw new SyncerError('DATA_DIR', text);
   }
   const { clusterId } = await identifyByClientUrls(context);
   const change = await findNewHistory(context, clusterId, signal);
   const refusal = change === undefined ? await findRefusal(context) : undefined;
-  const reason = change ?? refusal ?? (force ? 'no sign of a restore, but --force' : undefined);
+  const reason =
+    change ?? refusal ?? (force ? 'no sign of a restore, but --force was given' : undefined);
   if (reason === undefined) {
     const text =
       'the primary shows no sign of a restore, and no running service has refused the archive: start the service and check its status, or add --force';
@@ -53,7 +54,7 @@ export async function startOver({ config: { dataDir }, logger }: Context): Promi
   await discardWatchLog(dataDir);
   await consentToFollow(dataDir);
   await dataDir.resyncRequest.remove();
-  logger.warn('following the present primary in a new timeline, as `resync` has requested');
+  logger.warn('starting a new timeline from the current primary, as requested by `resync`');
 }
 
 async function findNewHistory(

@@ -69,7 +69,9 @@ export class ArchiveService {
     const shell = this.#shell;
     const { config, history } = shell.context;
     await shell.run(async () => {
-      await config.dataDir.archiveOnly.write('this directory belongs to an archive alone');
+      await config.dataDir.archiveOnly.write(
+        'this directory belongs to an archive without a standby',
+      );
       await using _runningTime = await shell.runningTime.start();
       await using _history = history?.start();
       await using _archiver = this.#archiver.start();

@@ -32,7 +32,7 @@ export class ArchiveVerdicts {
   }
 }
 
-/** Of equally bad findings the earliest stage wins, since it explains those after it. */
+/** Among equally bad findings, the one nearest to the source is shown first, since it causes the others. */
 function assess(facts: Facts, nowMs: number): Assessment {
   const found = [
     ...assessSource(facts, nowMs),
@@ -79,7 +79,7 @@ function assessSource(facts: Facts, nowMs: number): Assessment[] {
 }
 
 function causeOf(facts: Facts, nowMs: number): Pick<Verdict, 'detail' | 'code' | 'action'> {
-  // A learner keeps dialing the members that it knows, which only say this in refusing its streams.
+  // A learner keeps dialing the known members, so a replaced cluster shows only in the errors of its streams.
   if (facts.source.peers?.some(({ lastError }) => lastError?.includes('cluster ID mismatch'))) {
     const code = 'SOURCE_CLUSTER_MISMATCH';
     const detail = "Another cluster answers at the primary's address.";

@@ -81,7 +81,10 @@ async function connectPromoted(
     return await connectPrimary(context, { clusterId, side: 'destination' }, openStandby);
   } catch (error) {
     if (!(error instanceof SyncerError)) throw error;
-    context.logger.info({ reason: errorText(error) }, 'the archive is not that of the standby');
+    context.logger.info(
+      { reason: errorText(error) },
+      'the archive does not belong to the standby either',
+    );
     return undefined;
   }
 }

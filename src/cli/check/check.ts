@@ -37,9 +37,9 @@ import {
 } from './flags.ts';
 import { readLogins } from './logins.ts';
 import { applyRepair, requireRepairAccess } from './repair.ts';
-import { checkObject, type CheckOutcome, checkText, EXIT_CODES } from './report.ts';
+import { type CheckOutcome, checkObject, checkText, EXIT_CODES } from './report.ts';
 import { CheckResumeFile } from './resume-file.ts';
-import { checkSource, type CommonCheckOptions } from './run.ts';
+import { type CommonCheckOptions, checkSource } from './run.ts';
 import { ShownPlan } from './shown-plan.ts';
 import { primaryOfSnapshot } from './snapshot-origin.ts';
 import { tellService } from './tell-service.ts';
@@ -64,8 +64,8 @@ is compared with the primary as of the last checkpoint, so a clean result says n
 sides are compared at the same revision, and --repair and --snapshot do not apply.
 
 With --archive, it restores the newest moment to a temporary file, compares that with the primary, and checks the stored
-objects. Without --archive-identity, the local history stands in for their contents. Flags that select, limit or repair
-keys apply only to a standby, and leave the archive out.
+objects. Without --archive-identity, it restores from the local history instead. Flags that select, limit or repair
+keys apply only to a standby, and skip the check of the archive.
 
 Exit code 0: no differences, or none after the repair; 1: differences or damage found; 3: the check was inconclusive,
 replication has stopped, or the archive is stale.`;
@@ -144,7 +144,7 @@ export function checkCommand(parent: Command): void {
     });
 }
 
-/** Checks the archive and the standby, as far as there are any. Returns the worse result. */
+/** Checks the archive and the standby, whichever are configured. Returns the worse result. */
 async function checkAll(config: Config, flags: CheckFlags): Promise<ArchiveResult> {
   const archive = includesArchive(config, flags)
     ? await (await import('./archive.ts')).checkArchiveOf(config, flags)

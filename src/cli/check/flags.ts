@@ -72,7 +72,7 @@ export function limitsReading(flags: CheckFlags): boolean {
   return isPartial || maxRate > 0 || maxLoad < 100 || resume !== undefined;
 }
 
-/** Throws CONFIG_INVALID if flags that only a standby's check has leave out an archive that was asked for. */
+/** Flags that apply only to a standby skip the archive. Throws CONFIG_INVALID if the archive was requested too. */
 export function includesArchive(config: Config, flags: CheckFlags): boolean {
   const { repair, snapshot, clusterId, logins, yes, noLeases, noAuth, maxLag } = flags;
   if (config.archive === undefined) {
@@ -84,7 +84,7 @@ export function includesArchive(config: Config, flags: CheckFlags): boolean {
     return true;
   if (!isArchiveOnly(config) && config.archiveIdentity === undefined) return false;
   const text =
-    "an archive is always checked in full: leave out the flags that select, limit or repair a standby's keys. Only --wait and --json apply";
+    "an archive is always checked in full: omit the flags that select, limit or repair a standby's keys. Only --wait and --json apply";
   throw new SyncerError('CONFIG_INVALID', text);
 }
 

@@ -16,7 +16,7 @@ import { print } from '../terminal/print.ts';
 import type { InputFlags } from './flags.ts';
 import type { Origin } from './origin.ts';
 
-/** The operator is waiting for a restore that has already succeeded. */
+/** Short, because it delays the exit of a restore that has already succeeded. */
 const CONFIRM_MS = 3_000;
 
 export interface OpenedArchive {
@@ -28,7 +28,7 @@ export interface OpenedArchive {
   confirmKey(timeline: Timeline): Promise<void>;
 }
 
-/** A configuration file names the archive that the service writes, which is no request to read it. */
+/** Only a flag or a variable selects the archive as input. A configuration file names it for the service to write. */
 export function asksForArchive(flags: InputFlags): boolean {
   const [asked] = loadSettings(flags as GivenFlags, process.env).settings.filter(
     ({ name, origin }) =>
@@ -65,7 +65,7 @@ export async function openArchive(
       );
       const signal = withTimeout(workspace.signal, CONFIRM_MS);
       await confirmKeys(store, identitiesFor(end, identities), signal).catch((error: unknown) =>
-        printNote(`the archive will not show that this key works: ${errorText(error)}`),
+        printNote(`could not record in the archive that this key works: ${errorText(error)}`),
       );
     },
   };

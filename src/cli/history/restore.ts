@@ -147,7 +147,7 @@ function warnIfEmptied(timelines: readonly Timeline[], { timeline, keys }: Resto
   if (keys === 0 || hasGoneBack) print(process.stderr, `warning: ${text}\n`);
 }
 
-/** What an archive has lost may be days of writes, so only --timeline settles for the state before. */
+/** A damaged end may hide days of writes, so restoring the state before it needs an explicit --timeline. */
 function requireOpenEnd(timelines: readonly Timeline[], isPartial: boolean): void {
   const newest = timelines.at(-1);
   if (newest?.gapError) {

@@ -15,7 +15,7 @@ interface StoredArchive {
   readonly url: string;
   readonly periods: readonly Period[];
   readonly proven_at: string | undefined;
-  /** What has been noticed in names and headers. Only `check` reads the contents. */
+  /** The damage that shows in object names and headers. Only `check` reads the contents. */
   readonly problems: readonly string[];
 }
 
@@ -57,7 +57,7 @@ function describe({ url, periods, proven_at, problems }: StoredArchive): string[
     ...rows,
     '',
     `Its newest moment was ${ago(periods.at(-1)?.to ?? '')}. ${proof}.`,
-    'This is what names and headers say. The `check` command tests the objects.',
+    'This list is based on object names and headers. The `check` command verifies the contents.',
     ...problems.map(problem => `Warning: ${problem}.`),
   ];
 }

@@ -11,7 +11,7 @@ const NEED_STANDBY = [
 
 export function noStandbyError(): SyncerError {
   const text =
-    'this command needs a standby, and the service has only an archive. To recover from that, use `etcd-syncer restore` or `etcd-syncer undo`';
+    'this command needs a standby, and the service has only an archive. To recover data from the archive, use `etcd-syncer restore` or `etcd-syncer undo`';
   return new SyncerError('CONFIG_INVALID', text);
 }
 

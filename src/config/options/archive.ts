@@ -16,7 +16,7 @@ const location = text
   )
   .refine(
     value => !SCHEME.test(value) || BUCKET_URL.test(value),
-    "must be s3://BUCKET/PREFIX or a folder. A prefix has only ASCII letters, digits and _.=+-/, and another vendor's address goes in --archive-endpoint",
+    "must be s3://BUCKET/PREFIX or a folder. A prefix has only ASCII letters, digits and _.=+-/, and the address of a store other than Amazon's goes in --archive-endpoint",
   )
   .pipe(path);
 
@@ -25,7 +25,7 @@ const recipient = text
     error: 'must be the public key, which begins with age1, and not the private one',
     abort: true,
   })
-  .regex(/^age1[a-z0-9]+$/, 'must be a public key of age, which begins with age1');
+  .regex(/^age1[a-z0-9]+$/, 'must be an age public key, which begins with age1');
 
 const READERS = ['run', 'check', 'status', 'history', 'undo'] as const;
 const NEEDS_ARCHIVE = { appliesTo: APPLIES.etcdSource, needs: { option: 'archive' } } as const;
@@ -43,7 +43,7 @@ export const ARCHIVE_OPTIONS = {
   archiveEndpoint: {
     schema: httpUrl.optional(),
     placeholder: '<url>',
-    help: "the address of a store that speaks S3's protocol (default: Amazon's, or AWS_ENDPOINT_URL)",
+    help: "the address of an S3-compatible store (default: Amazon's, or AWS_ENDPOINT_URL)",
     commands: READERS,
     ...NEEDS_ARCHIVE,
   },
@@ -51,7 +51,7 @@ export const ARCHIVE_OPTIONS = {
     schema: list(recipient).max(32, 'must have at most 32 keys'),
     default: [],
     placeholder: '<keys>',
-    help: 'public keys of age; the private key of any one of them decrypts the archive',
+    help: 'age public keys to encrypt the archive with; the private key of any one of them decrypts it',
     commands: ['run'],
     ...NEEDS_ARCHIVE,
   },

@@ -6,7 +6,7 @@ import { formatCountOf, formatSeconds, formatTime } from '../../base/util/units.
 import type { ArchiveProblem, ArchiveStatus } from '../../history/archive/status.ts';
 import type { Answer } from './overview/types.ts';
 
-/* Assesses and words an archive's status, for a service with or without a standby. Pure. */
+/* Assesses and describes an archive's status, for a service with or without a standby. Pure. */
 
 /** Beyond the interval, this allows for an upload and its retries. */
 export const STALE_SECONDS = 30;
@@ -81,7 +81,7 @@ function assessProof(
     // If damage affects the newest moment, the loss grows until the service has stored a new base.
     const evidence =
       problem.code === 'ARCHIVE_DAMAGED'
-        ? `the archive has lost some earlier moments, which is shown for an hour: ${problem.text}`
+        ? `some earlier moments can no longer be restored from the archive (this warning lasts an hour): ${problem.text}`
         : `the archive's proof has not passed: ${problem.text}`;
     return [{ subject, state: 'warning', evidence, ...adviceFor(problem, configuration) }];
   }

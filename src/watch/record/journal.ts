@@ -74,7 +74,7 @@ export class Journal implements RevisionLog, AsyncDisposable {
     const options = { dir: join(dir, 'log'), clusterId, ...retention };
     const log = await SegmentedLog.open(options).catch(async (error: unknown) => {
       if (toSyncerError(error).code !== 'LOG_DAMAGED') throw error;
-      // The history reports the damage in its links. Recording goes on from a new base.
+      // The history reports the damage in its links. Recording resumes from a new base.
       await rm(options.dir, { recursive: true });
       return await SegmentedLog.open(options);
     });

@@ -26,7 +26,7 @@ async function hostWith(change?: (archive: WrittenArchive) => void) {
   return { folder, work, url, flags, out: `--out=${join(work, 'out.db')}` };
 }
 
-test('`restore` says which moment it gave, confirms the key, and cleans up', async () => {
+test('`restore` says which moment it restored, confirms the key, and cleans up', async () => {
   const { folder, work, url, flags, out } = await hostWith();
   expect(await fail('restore', url, out)).toContain('--archive-identity');
   expect(JSON.parse(await succeed('restore', ...flags, out, '--json'))).toMatchObject({

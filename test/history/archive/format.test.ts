@@ -47,7 +47,7 @@ describe('a slice', async () => {
   const { header, bytes } = await sealSlice(FIELDS, CONTENTS, [recipient]);
   const read = async (stored: Buffer) => await openSlice(verifySlice(7, stored), identities);
 
-  test('gives back its contents, and shows only its header', async () => {
+  test('round-trips its contents, and has only its header in the clear', async () => {
     expect(header).toMatchObject(FIELDS);
     expect(await read(bytes)).toEqual(CONTENTS);
     expect(bytes.includes('/secret')).toBe(false);
@@ -107,7 +107,7 @@ test("the native cipher gives the library's results, and refuses a wrong tag", (
   }
 });
 
-test("a base's name gives back its fields, and no other name is taken for one", () => {
+test("a base's name round-trips its fields, and no other name parses as a base", () => {
   const base = {
     announcer: 12,
     firstSlice: 10,
@@ -155,7 +155,7 @@ test('a new key is of the kind that every release of age reads and makes', async
   expect((await generateKeyPair()).recipient).toMatch(/^age1[a-z0-9]{58}$/);
 });
 
-test('keys of two kinds are refused with the way out', async () => {
+test('a mix of post-quantum and classic keys is refused with advice', async () => {
   const postQuantum = await identityToRecipient(await generateHybridIdentity());
   await expect(validateRecipients([recipient, postQuantum])).rejects.toThrow('age-keygen -pq');
 });

@@ -165,7 +165,7 @@ describe('a restore', () => {
     expect(await indexAt(archive, 11)).toBe(10);
   });
 
-  test('does not believe the times of a clock that was ahead', async () => {
+  test('corrects the times of a clock that was ahead', async () => {
     const archive = await (await simple(20)).begin(21, minute(10.5));
     expect(await indexAt(archive, 10)).toBe(10);
     expect(await refusal(archive, at(10.2))).toContain('HISTORY_RANGE');
@@ -189,7 +189,7 @@ describe('a restore', () => {
     expect(await indexAt(archive, 9)).toBe(9);
   });
 
-  test('does not take a failure of the store for damage', async () => {
+  test('does not report a failure of the store as damage', async () => {
     const archive = await twoBases();
     for (const failing of [archive.bases[1], sliceName(15)]) {
       archive.store.before = (_, name) => {
@@ -263,8 +263,8 @@ describe.each(FAULTS)('an object that %s', (cause, fault) => {
   });
 });
 
-describe('a lost end', () => {
-  test('is named if the newest slice has a damaged body or header', async () => {
+describe('the loss of the newest objects', () => {
+  test('is reported if the newest slice has a damaged body or header', async () => {
     const otherWriter = (bytes: Buffer) =>
       Buffer.from(bytes).fill('f', bytes.indexOf('0123456789'), bytes.indexOf('0123456789') + 1);
     for (const fault of [flipLast, otherWriter, () => Buffer.from('junk')]) {
@@ -308,7 +308,7 @@ describe('a lost end', () => {
     expect(opened.timelines.at(-1)?.gapError?.message).toContain(sliceName(6));
   });
 
-  test('is named if the newest timeline has no base', async () => {
+  test('is reported if the newest timeline has no base', async () => {
     const archive = await twoTimelines(5, 8, 10);
     archive.alter(archive.bases[1] ?? '', () => undefined);
     expect(await refusal(archive, at(9))).toMatch(
@@ -378,7 +378,7 @@ describe('a foreign object', () => {
   });
 });
 
-test('a missing or wrong key is named before a base is downloaded', async () => {
+test('a missing or wrong key is reported before a base is downloaded', async () => {
   const archive = await simple(3);
   expect(await refusal(archive, LATEST, [])).toMatch(/^ARCHIVE_KEY: .*pass the file/);
   const wrong = identities.map(each => ({ ...each, fingerprint: 'f'.repeat(16) }));
@@ -386,14 +386,14 @@ test('a missing or wrong key is named before a base is downloaded', async () => 
   expect(basesRead(archive)).toEqual([]);
 });
 
-test('an empty store and a newer format are named', async () => {
+test('an empty store and a newer format get their own errors', async () => {
   expect(await refusal(new WrittenArchive(), LATEST)).toContain('holds no archive');
   const archive = await simple(3);
   archive.alter(sliceName(3), () => Buffer.from('{"format":2}\n'));
   expect(await refusal(archive, LATEST)).toContain('use a newer release');
 });
 
-test('a slice that declares all earlier ones expired is ignored as of a time before it', async () => {
+test('a slice that declares all earlier ones expired is ignored with an earlier --archive-as-of', async () => {
   const archive = new WrittenArchive();
   archive.store.now = () => minute(50);
   await (await archive.begin(10)).writeUpTo(50);

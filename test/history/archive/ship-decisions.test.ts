@@ -99,7 +99,7 @@ describe('a new timeline', () => {
   });
 });
 
-test('marks never go back, and only the last of a rest is kept', async () => {
+test('time marks never decrease, and only the last of an idle period is kept', async () => {
   const tail = new Tail('', 5, 10_000);
   for (const timeMs of [9_000, 11_000, 12_000]) tail.add({ index: 5, timeMs, isLate: false });
   tail.add({ index: 5, timeMs: 13_000, isLate: true });

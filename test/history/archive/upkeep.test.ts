@@ -143,7 +143,7 @@ describe('the check of the objects', () => {
     expect(faults.map(({ object }) => object)).toEqual([sliceName(11), baseAt(3)]);
   });
 
-  test('takes no failed request for damage', async () => {
+  test('does not report a failed request as damage', async () => {
     const { store, catalog } = await newArchive();
     await checkObjects(store, catalog, { readFrom: 9 }, signal);
     for (const failing of new Set(store.requests)) {
@@ -208,7 +208,7 @@ describe('retention', () => {
     );
   });
 
-  test('asks a refusing store only once', async () => {
+  test('stops at the first delete that the store refuses', async () => {
     const { store } = await newArchive();
     store.allowsDeletes = false;
     const result = await deleteBefore(store, { oldest: 9, storeMs: 9_500 }, signal);
@@ -222,7 +222,7 @@ describe('retention', () => {
   });
 });
 
-test('a key is looked for rarely, until a command has used it', async () => {
+test("the key's confirmation is polled with backoff, until a command has used the key", async () => {
   useFakeClock();
   const store = new MemoryStore();
   const [ours, former] = ['a'.repeat(16), 'b'.repeat(16)];

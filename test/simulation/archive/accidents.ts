@@ -89,7 +89,7 @@ export const AROUND_THE_ARCHIVE = {
       await pause(stage);
       await auditorOf(stage).poll(rival);
     })(stage);
-    // Otherwise the service stands back for five minutes, which a script waits for.
+    // Otherwise the service steps down for five minutes, which a script waits for.
     for (const service of world.services) await service.restart();
   },
   'wrong clock': async stage => {

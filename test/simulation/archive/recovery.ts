@@ -4,7 +4,7 @@ import type { Stage } from '../world/stage.ts';
 import type { Auditor } from './auditor.ts';
 
 const POLL_MS = 3_000;
-/** A service that has lost a race for the archive stands back for five minutes. */
+/** A service that has lost a race for the archive steps down for five minutes. */
 const RECOVERY_MS = 420_000;
 /** A slice and its upload take less. */
 const SHIPPING_MS = 12_000;

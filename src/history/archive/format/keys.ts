@@ -33,7 +33,7 @@ export async function validateRecipients(recipients: readonly string[]): Promise
   } catch (cause) {
     const isMixed = new Set(recipients.map(each => each.startsWith('age1pq1'))).size > 1;
     const advice = isMixed ? '. Make all keys with `age-keygen -pq`, or all without -pq' : '';
-    const text = `--archive-recipient is not a usable public key of age: ${errorText(cause)}${advice}`;
+    const text = `--archive-recipient is not a usable age public key: ${errorText(cause)}${advice}`;
     throw new SyncerError('ARCHIVE_KEY', text, {}, { cause });
   }
 }

@@ -166,7 +166,7 @@ export class ChainWriter {
     return header;
   }
 
-  /** For a request that should take moments. A longer one goes on, but counts as a failure meanwhile. */
+  /** For a request that should be quick. A slow one is not canceled, but counts as a failure until it ends. */
   async #persistBrief<T>(name: string, signal: AbortSignal, attempt: () => Promise<T>): Promise<T> {
     const text = `${this.#store.url} has not answered a request for ${name} within ${ANSWER_SECONDS} s: check the store and the link to it`;
     const timer = setTimeout(

@@ -143,7 +143,7 @@ export class Session {
     return this.#soundness.isSound ? this.#shipping : undefined;
   }
 
-  /** Reads the new marks of the head's timeline. Returns undefined if that cannot go on. */
+  /** Reads the new marks of the head's timeline. Returns undefined if that timeline cannot continue. */
   async #follow(
     head: SliceHeader,
     own: LocalTimeline | undefined,

@@ -17,7 +17,7 @@ export type { Replayed };
 const STEP_MS = 1_000;
 /** How long a shutdown waits for the last slice. */
 const LAST_SLICE_MS = 3_000;
-/** Another writer counts as gone after this silence, which is longer than its pause at rest. */
+/** Another writer counts as gone after this silence, which is longer than the interval between an idle primary's slices. */
 const SILENCE_MS = 5 * 60_000;
 const RIVAL_CHECK_MS = 60_000;
 /** The previous writer's last slices may arrive while a process is taking over. */
@@ -43,7 +43,7 @@ export class Shipper {
   #catalog: Catalog | undefined;
   /** Why the last session has ended, or none can begin. */
   #problem: SyncerError | undefined;
-  #isStandingBack = false;
+  #hasSteppedDown = false;
   /** How many more races this process may lose before it steps down. */
   #attempts = TAKEOVER_ATTEMPTS;
   #failures = 0;
@@ -56,7 +56,7 @@ export class Shipper {
 
   get status(): ShipperStatus {
     const role = this.#options.role();
-    if (role.kind === 'passive' || (role.defers && this.#isStandingBack))
+    if (role.kind === 'passive' || (role.defers && this.#hasSteppedDown))
       return { state: 'passive' };
     const catalog = this.#session?.catalog ?? this.#catalog;
     const periods = catalog && periodsOf(catalog);
@@ -128,7 +128,7 @@ export class Shipper {
     if (isPassive()) {
       this.#catalog = this.#problem = undefined;
       this.#attempts = TAKEOVER_ATTEMPTS;
-      this.#isStandingBack = false;
+      this.#hasSteppedDown = false;
       return;
     }
     const ended = new AbortController();
@@ -181,10 +181,10 @@ export class Shipper {
       const mustWait = hasLost || (current.kind === 'active' && current.defers === true && !isOwn);
       if (seen.newest !== catalog.newest)
         seen = { newest: catalog.newest, atMs: performance.now() };
-      this.#isStandingBack =
+      this.#hasSteppedDown =
         head !== undefined && mustWait && performance.now() - seen.atMs < SILENCE_MS;
-      if (hasLost && !this.#isStandingBack) this.#problem = undefined;
-      if (!this.#isStandingBack) return catalog;
+      if (hasLost && !this.#hasSteppedDown) this.#problem = undefined;
+      if (!this.#hasSteppedDown) return catalog;
       await pause(RIVAL_CHECK_MS, signal);
     }
   }
@@ -202,7 +202,7 @@ export class Shipper {
     const role = this.#options.role();
     if (cause instanceof LostRace && role.kind === 'active' && role.defers) {
       this.#problem = cause;
-      this.#isStandingBack = true;
+      this.#hasSteppedDown = true;
       return 0;
     }
     if (cause instanceof LostRace && --this.#attempts > 0) return 0;

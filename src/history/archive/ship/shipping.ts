@@ -110,7 +110,7 @@ export class Shipping {
   /** Call this only while all that was taken is stored. */
   noteProgress({ primary, revision = 0 }: ActiveRole): void {
     const { completeMs, isAtRest } = this.tail;
-    // A former primary's rest says nothing about the writes at the present one.
+    // An idle former primary says nothing about the writes at the current one.
     const isFormer = primary !== undefined && primary !== this.own.clusterId;
     if (completeMs === undefined || isFormer) return;
     this.progress = { completeMs, isAtRest };

@@ -5,10 +5,10 @@ import { findHole, readSlice } from '../objects.ts';
 import type { ChainWriter } from './chain-writer.ts';
 import type { ShipperOptions } from './options.ts';
 
-/** The base is looked for after this many slices, or this long. The previous slice is also after new entries. */
+/** How often to check that the base still exists. The previous slice is checked after every upload of entries. */
 const CHECK = { slices: 32, ms: 20 * 60_000 };
 
-/** Tracks whether the head's timeline may go on, and why there is a gap after it. */
+/** Tracks whether the head's timeline may continue, and why there is a gap after it. */
 export class Soundness {
   readonly #options: Pick<ShipperOptions, 'store' | 'errors'>;
   readonly #chain: ChainWriter;
@@ -42,7 +42,7 @@ export class Soundness {
   /** @param stored a slice that the archive is known to have had */
   async checkAtStart(stored: number, signal: AbortSignal): Promise<void> {
     const number = this.#chain.head?.number ?? 0;
-    const text = `slices of the archive at ${this.#options.store.url} have been deleted or damaged, so it begins again with a base`;
+    const text = `slices of the archive at ${this.#options.store.url} have been deleted or damaged, so a new timeline begins with a new base`;
     const damage =
       Math.max(stored, this.#chain.nextNumber - 1) > number
         ? new SyncerError('ARCHIVE_DAMAGED', text)

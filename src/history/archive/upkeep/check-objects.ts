@@ -35,7 +35,7 @@ export interface CheckedObjects extends Readonly<ObjectCounts> {
 }
 
 export function describeHidden({ hidden }: ObjectCounts): string {
-  return `someone has deleted or overwritten ${hidden} of the archive's objects. Their originals remain only until the bucket's lock ends and a lifecycle rule removes them: find out who, and replace the store's credentials`;
+  return `${hidden} of the archive's objects have been deleted or overwritten. Their originals remain only until the bucket's lock expires and a lifecycle rule removes them: find the cause, and replace the store's credentials`;
 }
 
 /** Returns the slice from which on the service's proofs may not have read the objects. */

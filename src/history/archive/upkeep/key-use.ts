@@ -38,7 +38,7 @@ async function isKeyConfirmed(
   return false;
 }
 
-/** Looks more and more rarely. Resolves with true once a key is confirmed, and with false at the abort. */
+/** Polls with exponential backoff. Resolves with true once a key is confirmed, and with false at the abort. */
 export async function untilKeyConfirmed(
   store: Store,
   fingerprints: readonly string[],

@@ -10,7 +10,7 @@ import { intactBases } from './damage.ts';
  * wherever it stops, every base that is left has its slices.
  */
 
-/** What is earlier than both has outlived the retention. One wrong clock therefore destroys nothing. */
+/** A base expires only if it is older than both cutoffs, so one wrong clock deletes nothing. */
 export interface Cutoffs {
   /** By the service's running time, for the moment that a base has. */
   readonly ownMs: number;
@@ -57,7 +57,7 @@ export async function deleteBefore(
 ): Promise<{ readonly deleted: number; readonly isRefused: boolean }> {
   let deleted = 0;
   for await (const { name, storedMs, isDeleted } of objectsBefore(store, oldest, signal)) {
-    // A versioned bucket goes on listing it, until its lifecycle rule removes the version.
+    // A versioned bucket keeps listing it, until its lifecycle rule removes the version.
     if (isDeleted) continue;
     if (storedMs >= storeMs) break;
     if ((await store.delete(name, signal)) === 'refused') return { deleted, isRefused: true };
