@@ -10,7 +10,7 @@ import { HIDDEN } from './service.ts';
 /* Lets the systemd unit, which has a sandbox and none of root's variables, use an archive's store. */
 
 /** Without those that name a file, which the sandbox may hide. */
-const SDK_VARIABLE = /^AWS_(?!.*_FILE$)/;
+const SDK_VARIABLE = /^AWS_(?!.*_FILE$|CA_BUNDLE$)/;
 
 /** Returns the lines for the unit's drop-in. */
 export function archiveAccess(
@@ -46,6 +46,7 @@ function bucketAccess(out: string, environment: NodeJS.ProcessEnv, files: NewFil
         environment.AWS_SHARED_CREDENTIALS_FILE || join(folder, 'credentials'),
       AWS_CONFIG_FILE: environment.AWS_CONFIG_FILE || join(folder, 'config'),
     }),
+    AWS_CA_BUNDLE: environment.AWS_CA_BUNDLE,
     NODE_EXTRA_CA_CERTS: environment.NODE_EXTRA_CA_CERTS,
   };
   const lines = Object.entries(paths).flatMap(([variable, path]) =>

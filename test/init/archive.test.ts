@@ -188,6 +188,16 @@ describe('the systemd unit', () => {
     ]);
   });
 
+  test("gets a copy of the store's CA, and not the path that its sandbox may hide", () => {
+    const dir = temporaryFolder();
+    const file = join(dir, 'ca.crt');
+    writeFileSync(file, '');
+    expect(accessTo(BUCKET, dir, { AWS_CA_BUNDLE: file })).toEqual([
+      `LoadCredential=init-aws_ca_bundle:${file}`,
+      'Environment=AWS_CA_BUNDLE=/run/credentials/%n/init-aws_ca_bundle',
+    ]);
+  });
+
   test('gets the variables in a private file, unless they expire', () => {
     const dir = temporaryFolder();
     const key = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'a"$b' };

@@ -22,6 +22,7 @@ export const NO_LOCAL_SERVICES = servicesUnder('/nonexistent');
 export const NO_CLOUD = {
   AWS_ENDPOINT_URL: 'http://127.0.0.1:1',
   AWS_EC2_METADATA_DISABLED: 'true',
+  AWS_CA_BUNDLE: '',
   AWS_CONFIG_FILE: '/nonexistent',
   AWS_SHARED_CREDENTIALS_FILE: '/nonexistent',
 };

@@ -59,6 +59,7 @@ archive:
   # Public keys from `age-keygen`. Keep the private keys outside this Kubernetes cluster.
   recipients: []
   # Name of a Secret whose keys become environment variables: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_REGION.
+  # For a private CA, list its Secret under `secrets`, and add the key AWS_CA_BUNDLE with the value /secrets/NAME/ca.crt.
   credentialsSecret: ''
   # To use an IAM role instead of that Secret, such as `eks.amazonaws.com/role-arn: arn:aws:iam::123456789012:role/etcd-archive`.
   serviceAccountAnnotations: {}

@@ -30,7 +30,7 @@ const WRONG_ISSUER = /CERT_SIGNATURE_FAILURE|DEPTH_ZERO_SELF_SIGNED_CERT/;
 const NAME_MISMATCH = /ALTNAME_INVALID/;
 /** A TLS alert, by which the other side rejects the handshake (RFC 8446 section 6). */
 const ALERT = /alert/i;
-const NOT_TLS = /wrong version number|packet length too long|http request/i;
+export const NOT_TLS: RegExp = /wrong version number|packet length too long|http request/i;
 
 interface ProbeTarget {
   readonly url: string;

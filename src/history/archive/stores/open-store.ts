@@ -21,5 +21,5 @@ export async function openStore({ asOfMs, ...location }: StoreOptions): Promise<
   const { url, endpoint } = location;
   if (!isBucket(url)) return new FolderStore(url);
   const { S3Store } = await import('./s3-store.ts');
-  return new S3Store(url, endpoint);
+  return await S3Store.open(url, endpoint);
 }

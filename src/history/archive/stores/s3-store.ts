@@ -1,13 +1,17 @@
 import { hash } from 'node:crypto';
 import { open } from 'node:fs/promises';
+import type { SecureContext } from 'node:tls';
 import {
   type CompletedPart,
   type GetObjectOutput,
   S3,
   S3ServiceException,
 } from '@aws-sdk/client-s3';
-import { errorText, SyncerError } from '../../../base/errors/errors.ts';
+import { errorText, SyncerError, systemCode } from '../../../base/errors/errors.ts';
 import { lookup } from '../../../base/net/lookup.ts';
+import { clientOptions } from '../../../base/tls/tls-context.ts';
+import { loadTlsFiles } from '../../../base/tls/tls-files.ts';
+import { NOT_TLS } from '../../../base/tls/tls-probe.ts';
 import { withTimeout } from '../../../base/util/pause.ts';
 import { printable } from '../../../base/util/printable.ts';
 import type { Body, ListRange, Store, StoredObject } from './store.ts';
@@ -26,6 +30,11 @@ interface Version extends StoredObject {
   readonly versionId: string | undefined;
 }
 
+interface UnparsedResponse {
+  readonly $response?: { readonly statusCode: number };
+  readonly $responseBodyText?: string;
+}
+
 /** Keeps objects in a bucket, with the credentials that the AWS SDK finds. */
 export class S3Store implements Store {
   readonly url: string;
@@ -33,7 +42,17 @@ export class S3Store implements Store {
   readonly #bucket: string;
   readonly #prefix: string;
 
-  constructor(url: string, endpoint: string | undefined) {
+  /** The SDK ignores AWS_CA_BUNDLE. As in the AWS CLI, that file replaces the host's CAs. */
+  static async open(url: string, endpoint: string | undefined): Promise<S3Store> {
+    const material = await loadTlsFiles({ ca: process.env.AWS_CA_BUNDLE || undefined }).catch(
+      (cause: unknown) => {
+        throw new SyncerError('ARCHIVE_STORE', `AWS_CA_BUNDLE: ${errorText(cause)}`, {}, { cause });
+      },
+    );
+    return new S3Store(url, endpoint, clientOptions(material).secureContext);
+  }
+
+  private constructor(url: string, endpoint: string | undefined, secureContext: SecureContext) {
     const [bucket = '', ...folders] = url.slice('s3://'.length).split('/').filter(Boolean);
     const { AWS_REGION, AWS_DEFAULT_REGION, AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL } = process.env;
     const agent = { lookup, keepAlive: true, proxyEnv: process.env };
@@ -52,7 +71,7 @@ export class S3Store implements Store {
         connectionTimeout: CONNECT_MS,
         socketTimeout: SILENCE_MS,
         httpAgent: agent,
-        httpsAgent: agent,
+        httpsAgent: { ...agent, secureContext },
       },
     });
   }
@@ -276,11 +295,21 @@ const REASONS: Readonly<Record<string, string>> = {
   RequestTimeTooSkewed: "this host's clock differs too much from the store's",
 };
 
+/** OpenSSL's codes for a certificate that no trusted CA has signed. */
+const UNTRUSTED = /^UNABLE_TO_(VERIFY_LEAF|GET_ISSUER)|SELF_SIGNED_CERT|^CERT_SIGNATURE_FAILURE/;
+
 function reasonOf(error: unknown): string {
   const name = error instanceof Error ? error.name : '';
   if (Object.hasOwn(REASONS, name)) return `${REASONS[name]} (${name})`;
   const cause = error instanceof AggregateError ? error.errors[0] : error;
+  if (UNTRUSTED.test(systemCode(cause) ?? ''))
+    return "the store's certificate is not trusted: set AWS_CA_BUNDLE to a file with its CA";
   const [line = ''] = errorText(cause).split('\n');
+  if (NOT_TLS.test(line)) return 'the address does not use TLS: check --archive-endpoint';
+  // The SDK adds both fields to the error of its XML parser.
+  const { $response, $responseBodyText } = Object(error) as UnparsedResponse;
+  if ($response !== undefined && $responseBodyText !== undefined)
+    return `the address responds with HTTP status ${$response.statusCode}, but not in the protocol of S3: check --archive-endpoint, and whether it needs https://`;
   const text = error instanceof S3ServiceException ? `${name}: ${line}` : line;
   return printable(text.slice(0, MAX_MESSAGE_LENGTH));
 }
