@@ -11,7 +11,7 @@ import type { Outcome } from '../world/process.ts';
 import { Service } from '../world/service.ts';
 import { APP_PREFIX, ARCHIVE_URL, type ArchiveSetup } from '../world/setup.ts';
 import type { World } from '../world/world.ts';
-import { Chronicle, type Version } from './chronicle.ts';
+import { Chronicle, revisionOf, type Version } from './chronicle.ts';
 import { findClearText } from './clear-text.ts';
 import { StoreServer } from './store-server.ts';
 
@@ -21,11 +21,15 @@ const OUT = '/restored.db';
 /** While the newest timeline has no base, the operator has to ask for the one before it. */
 const LACKS_BASE = /has no base.*add (--timeline=\d+)/s;
 const POLL_MS = 7_000;
-/** How much older than its time a restored state may be: the service takes that long to notice silence. */
-const LAG_MS = 5_000;
-/** How much newer it may be. A base has the time at which it was requested. */
+/** How much older than its time a restored state may be: a write has the time of its arrival. */
+const CALM_LAG_MS = 150;
+/** A fault may delay that arrival. Only a silence of 3 s counts as an outage. */
+const LAG_MS = 3_000 + CALM_LAG_MS;
+/** A recovery has seen a healthy archive for this long before it asks for an audit. */
+const CALM_MS = 12_000;
+/** How much newer a restored state may be. A base has the time at which it was requested. */
 const LEAD_MS = 1_000;
-/** How many times in each period, and how many figures for the loss, one audit tries. */
+/** How many earlier figures for the loss one audit tries. */
 const SAMPLES = 2;
 
 /** A status's figure for the loss, with the bucket as it was then. */
@@ -40,6 +44,8 @@ interface Restored {
   readonly clusterId: string;
   readonly timeline: number;
   readonly state: AppliedState;
+  /** When the state has begun, according to the archive; Infinity if it does not say. */
+  readonly arrivalMs: number;
 }
 
 /**
@@ -50,18 +56,25 @@ export class Auditor {
   readonly store: StoreServer;
   readonly #world: World;
   readonly #retentionMs: number;
+  readonly #isSampled: boolean;
   readonly #chronicle: Chronicle;
   readonly #machine: Service;
   /** For each timeline, the widest span that has been claimed. */
   readonly #periods = new Map<number, Period>();
   readonly #losses: LossClaim[] = [];
+  /** The spans of true time that had no faults. */
+  readonly #calm: (readonly [fromMs: number, untilMs: number])[] = [];
   /** The errors that the services' clocks have had, and 0. */
   readonly #clockErrors = [0];
   /** The keys of rehearsals that the operator has accepted at the primary. */
   readonly #accepted = new Set<string>();
 
-  constructor(world: World, { isLocked, retentionSeconds, hasStandby }: ArchiveSetup) {
+  constructor(
+    world: World,
+    { isLocked, retentionSeconds, hasStandby, isSampled = false }: ArchiveSetup,
+  ) {
     this.#world = world;
+    this.#isSampled = isSampled;
     this.#retentionMs = 1_000 * retentionSeconds || Infinity;
     this.store = new StoreServer(world, isLocked);
     this.#chronicle = new Chronicle(world);
@@ -129,6 +142,8 @@ export class Auditor {
   /** Throws unless the archive has what has been claimed. */
   async audit(): Promise<void> {
     const { dice, trueMs } = this.#world;
+    // A script's faults may outlast a recovery.
+    if (!this.#isSampled) this.#calm.push([trueMs - CALM_MS, trueMs]);
     const url = this.store.copy();
     for (const period of [...this.#periods.values()])
       await this.#verifyPeriod(url, period, trueMs - this.#retentionMs + this.#spread.behindMs);
@@ -163,52 +178,79 @@ export class Auditor {
     });
   }
 
-  /** Restores both ends and a few times between them. `history` has to list every write in between. */
+  /** Restores each state that a time selects, and then each other revision. */
   async #verifyPeriod(url: string, period: Period, oldestMs: number): Promise<void> {
-    const { dice, trueMs } = this.#world;
     const [fromMs, toMs] = [Math.max(Date.parse(period.from), oldestMs), Date.parse(period.to)];
     if (fromMs > toMs) return;
     // The program refuses times that the future of a wrong clock has left.
-    const { aheadMs, behindMs } = this.#spread;
-    const verify = (timeMs: number) =>
-      toMs > trueMs
-        ? this.#verifyEnd(url, period, timeMs === toMs)
-        : this.#verifyTime(url, period, timeMs, [timeMs - aheadMs, timeMs + behindMs]);
-    const [first, last] = [await verify(fromMs), await verify(toMs)];
-    for (let left = toMs > trueMs ? 0 : SAMPLES; left > 0; left -= 1)
-      await verify(fromMs + dice.roll(toMs - fromMs + 1));
-    if (first && last) await this.#verifyWrites(url, period, first, last);
+    const timed =
+      toMs > this.#world.trueMs ? [] : await this.#verifyTimes(url, period, fromMs, toMs);
+    const last = timed[0] ?? (await this.#verifyRevision(url, period, 'latest'));
+    const byRevision = new Map([last, ...timed].map(each => [revisionOf(each), each]));
+    const retained = Math.max(
+      period.from_revision,
+      this.#chronicle.revisionAt(last, oldestMs + LEAD_MS),
+    );
+    let first = last;
+    const highest = this.#isSampled ? Math.min(retained, revisionOf(last)) : revisionOf(last);
+    for (let revision = highest; revision >= retained; revision -= 1)
+      first = byRevision.get(revision) ?? (await this.#verifyRevision(url, period, revision));
+    await this.#verifyWrites(url, period, first, last);
   }
 
-  async #verifyEnd(url: string, period: Period, isLast: boolean): Promise<Version | undefined> {
-    const mayHaveExpired = Date.parse(period.from) < this.#world.trueMs - this.#retentionMs;
-    if (!isLast && mayHaveExpired) return undefined;
-    const revision = isLast ? 'latest' : period.from_revision;
-    const target = [`--timeline=${period.timeline}`, `--revision=${revision}`];
-    return this.#match(await this.#mustRestore(url, target), -Infinity, Infinity, period.source);
-  }
-
-  /** @param trueSpan what the true time may have been */
-  async #verifyTime(
+  /**
+   * Goes back from one state to the next. A restore says when its state has begun, so the millisecond
+   * before that selects the previous one, at its oldest. Returns this timeline's versions, newest first.
+   */
+  async #verifyTimes(
     url: string,
     period: Period,
-    timeMs: number,
-    [earliestMs, latestMs]: readonly [number, number],
-  ): Promise<Version | undefined> {
-    const at = (time: string): string[] => [`--time=${time}`];
-    const target = at(new Date(timeMs).toISOString());
-    const outcome = await this.#restore(url, target);
-    // The service has the writes of its outages, but not their times.
-    const nearest = /not their times.*can be restored: (.+)\.$/m.exec(outcome.stderr)?.[1];
-    if (nearest !== undefined) {
-      this.#world.note('time refused in an outage');
-      for (const time of nearest.split(' and ')) await this.#mustRestore(url, at(time));
-      return undefined;
+    fromMs: number,
+    toMs: number,
+  ): Promise<Version[]> {
+    const at = (timeMs: number): string[] => [`--time=${new Date(timeMs).toISOString()}`];
+    const versions: Version[] = [];
+    for (let [timeMs, nextMs] = [Infinity, toMs]; timeMs > fromMs;) {
+      timeMs = Math.max(nextMs, fromMs);
+      const outcome = await this.#restore(url, at(timeMs));
+      // The service has the writes of its outages, but not their times.
+      const nearest = /not their times.*can be restored: (.+)\.$/m.exec(outcome.stderr)?.[1];
+      if (nearest !== undefined) {
+        this.#world.note('time refused in an outage');
+        const times = nearest.split(' and ').map(Date.parse);
+        for (const each of times) await this.#mustRestore(url, at(each));
+        nextMs = times.find(each => each < timeMs) ?? fromMs;
+        continue;
+      }
+      const restored = await this.#read(at(timeMs), outcome);
+      const beganMs = Math.min(restored.arrivalMs, timeMs);
+      const { aheadMs, behindMs } = this.#spread;
+      const isCalm = this.#calm.some(([start, end]) => start <= timeMs && timeMs < end);
+      const lagMs = isCalm ? CALM_LAG_MS : LAG_MS;
+      const [earliestMs, latestMs] = [timeMs - aheadMs - lagMs, beganMs + behindMs + LEAD_MS];
+      const version = this.#match(restored, earliestMs, latestMs, period.source);
+      // Where one timeline continues another, either may give the moment that they share.
+      if (restored.timeline === period.timeline) versions.push(version);
+      // A base may not know when its last entry arrived, so the chronicle gives the step.
+      nextMs =
+        (restored.arrivalMs <= timeMs ? beganMs : timeMs - Math.abs(timeMs - version.fromMs)) - 1;
+      if (this.#isSampled) nextMs -= this.#world.dice.roll(toMs - fromMs + 1);
     }
-    const restored = await this.#read(target, outcome);
-    const version = this.#match(restored, earliestMs - LAG_MS, latestMs + LEAD_MS, period.source);
-    // Where one timeline continues another, either may give the moment that they share.
-    return restored.timeline === period.timeline ? version : undefined;
+    return versions;
+  }
+
+  async #verifyRevision(
+    url: string,
+    period: Period,
+    revision: number | 'latest',
+  ): Promise<Version> {
+    const restored = await this.#mustRestore(url, [
+      `--timeline=${period.timeline}`,
+      `--revision=${revision}`,
+    ]);
+    const version = this.#match(restored, -Infinity, Infinity, period.source);
+    if (revision === 'latest' || revision === revisionOf(version)) return version;
+    throw new Error(`${restored.what} gives revision ${revisionOf(version)}`);
   }
 
   async #verifyWrites(url: string, period: Period, first: Version, last: Version): Promise<void> {
@@ -260,11 +302,11 @@ export class Auditor {
     if (exitCode !== 0 || !(file instanceof StoredFile))
       throw new Error(`${what} has failed, although the status has claimed it: ${stderr}`);
     disk.remove(OUT);
-    const { cluster_id: clusterId, timeline } = JSON.parse(stdout);
+    const { cluster_id: clusterId, timeline, time } = JSON.parse(stdout);
     const state = await decodeDatabase(file.contents);
     this.#world.note('restored', this.#machine, `${what}: revision ${state.store.revision}`);
     this.#verifyNoRehearsal(state);
-    return { what, clusterId, timeline, state };
+    return { what, clusterId, timeline, state, arrivalMs: time ? Date.parse(time) : Infinity };
   }
 
   #verifyNoRehearsal({ store }: AppliedState): void {

@@ -16,6 +16,8 @@ export interface Version {
   index: number;
 }
 
+export const revisionOf = ({ state }: Version): number => state.store.revision;
+
 /** Every state that either cluster has been in. The auditor compares each restore with it. */
 export class Chronicle {
   /** Oldest first. */
@@ -36,6 +38,14 @@ export class Chronicle {
     return this.versions.filter(
       each => each.clusterId === clusterId && each.untilMs >= fromMs && each.fromMs <= untilMs,
     );
+  }
+
+  /** Returns the revision that the history of `last` had at a time, or else its first one after that. */
+  revisionAt(last: Version, timeMs: number): number {
+    const { cluster, era } = last;
+    const isThen = (each: Version): boolean =>
+      each.cluster === cluster && each.era === era && each.untilMs > timeMs;
+    return revisionOf(this.versions.find(isThen) ?? last);
   }
 
   /** Returns the versions after `first`, up to `last`, in the order in which one led to the next. */

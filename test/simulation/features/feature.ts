@@ -32,9 +32,10 @@ export function feature(
   for (const each of setups) {
     const fullName = `${name}/${each}`;
     if (fullName in FEATURES) throw new Error(`two scripts are named ${fullName}`);
+    const setup: Setup = { ...SETUPS[each], ...changes };
     FEATURES[fullName] = {
       title: `${title} (${each})`,
-      setup: { ...SETUPS[each], ...changes },
+      setup: setup.archive ? { ...setup, archive: { isSampled: true, ...setup.archive } } : setup,
       script: inTurn(...script),
     };
   }

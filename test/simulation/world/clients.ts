@@ -8,6 +8,8 @@ import { type Change, Names, PlainWorkload, VariedWorkload, type Workload } from
 import type { World } from './world.ts';
 
 const WRITE_MS = 500;
+/** Where the auditor restores every state, each write costs a restore at each audit. */
+const AUDITED_WRITE_MS = 1_000;
 const LEASE_SECONDS = 8;
 const COMPACTION_MS = [5_000, 20_000];
 
@@ -38,8 +40,8 @@ export class Clients {
   }
 
   start(): void {
-    const { console, dice } = this.#world;
-    console.every(WRITE_MS, () => {
+    const { console, dice, setup } = this.#world;
+    console.every(setup.archive && !setup.archive.isSampled ? AUDITED_WRITE_MS : WRITE_MS, () => {
       if (!this.isFenced) void (dice.chance(0.04) ? this.#register() : this.write());
     });
   }

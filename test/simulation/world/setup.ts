@@ -25,6 +25,8 @@ export interface ArchiveSetup {
   readonly retentionSeconds: number;
   /** True if the bucket refuses deletes. */
   readonly isLocked: boolean;
+  /** True if the auditor restores only a few moments of each period, which keeps a script short. */
+  readonly isSampled?: boolean;
 }
 
 export interface Setup {
