@@ -345,6 +345,10 @@ describe('another primary', () => {
     await host.write(10);
     await runFor(5_000);
     expect(host.errors).toMatchObject([{ code: 'ARCHIVE_REFUSED', message: reason }]);
+    await host.stop();
+    host.start();
+    await runUntil(() => host.status.problem ?? host.head);
+    expect(host.status.problem?.text).toMatch(reason);
     expect([...store.objects.keys()]).toEqual(before);
     expect(host.status.loss_seconds === undefined).toBe(clusterId !== CLUSTER_ID);
 
@@ -353,6 +357,25 @@ describe('another primary', () => {
     expect(await keysIn(store)).toBe(keys + 10);
     expect(host.status.periods).toHaveLength(2);
     expect(readdirSync(host.recording.dataDir.path)).not.toContain('archive-consent');
+  });
+
+  test('a data directory that was restored with the primary does not continue its timeline', async () => {
+    const first = await shipping(5);
+    await first.stop();
+    const host = await Host.create(store, 2);
+    const writerFile = async ({ recording }: Host) =>
+      `${(await recording.folder()).dir}/archive-writer`;
+    renameSync(await writerFile(first), await writerFile(host));
+    host.start();
+    await runUntil(() => host.status.problem);
+    await host.write(10, 'other');
+    await runFor(10_000);
+    expect([host.status.problem?.code, await keysIn(store)]).toEqual(['ARCHIVE_REFUSED', 5]);
+
+    await consentToFollow(host.recording.dataDir);
+    await host.shipped();
+    expect([host.head?.timeline, host.head?.continues]).toEqual([2, undefined]);
+    expect(await keysIn(store)).toBe(12);
   });
 
   test("a former primary's rest does not hide the loss at the new one", async () => {

@@ -1,11 +1,12 @@
 import { SyncerError } from '../../../base/errors/errors.ts';
+import { listTimelines } from '../../store/layout.ts';
 import { isInFuture, readLastMark } from '../../store/time-marks.ts';
 import type { SliceHeader } from '../format/header.ts';
-import { factsOf, type LocalTimeline } from './local.ts';
+import { factsOf, isAnyRefused, type LocalTimeline, markRefused } from './local.ts';
 import type { ActiveRole, ShipperOptions } from './options.ts';
 import { type Beginning, planTimeline, type Situation } from './plan.ts';
 
-/** A primary that is behind the archive for this long stays refused, even if it passes it later. */
+/** A primary that is behind the archive for this long stays refused, even if it passes it or the service restarts. */
 const GONE_BACK_MS = 60_000;
 /** Times that are less far ahead are waited out: the entries until then count as late. */
 const CLOCK_AHEAD_MS = 10 * 60_000;
@@ -13,6 +14,7 @@ const CLOCK_CHECK_MS = 60_000;
 /** A consent that has not been needed for this long was not given for a later restore. */
 const CONSENT_MS = 10 * 60_000;
 
+const GONE_BACK = 'the primary is behind the archive, so it has been restored or emptied';
 const ADVICE = 'If that was intended, run `etcd-syncer resync`; otherwise use another --archive';
 
 /** Gathers the evidence for plan.ts, and remembers its refusals. */
@@ -42,7 +44,17 @@ export class Admission {
     const { local } = known;
     const hasConsent = (await this.#options.consent.givenMs()) !== undefined;
     if (hasConsent || this.#behind?.dir !== local.dir) this.#behind = undefined;
-    if (this.#behind && performance.now() - this.#behind.sinceMs >= GONE_BACK_MS) return undefined;
+    if (head?.cluster === local.clusterId && !hasConsent) {
+      // A later local timeline is of the same restored primary, unless a standby has taken over.
+      const suspects = predecessors.includes(head.cluster)
+        ? [local]
+        : await listTimelines(this.#options.root);
+      if (await isAnyRefused(suspects, head.id)) return this.#refuse(GONE_BACK);
+      if (this.#behind && performance.now() - this.#behind.sinceMs >= GONE_BACK_MS) {
+        await markRefused(local, head.id);
+        return undefined;
+      }
+    }
     const times = local.times.at(-1);
     const trueMs = head && (await this.hasWrongTimes(head, local)) && this.#wrongClock?.nowMs;
     const plan = planTimeline({
@@ -57,6 +69,8 @@ export class Admission {
       nowMs: Date.now(),
     });
     if (plan.kind === 'gone-back') this.refuseGoneBack(local, performance.now());
+    // Another writer may be slightly ahead, but no timeline can be behind its own slices.
+    if (plan.kind === 'gone-back' && head && local === known.own) await markRefused(local, head.id);
     if (plan.kind === 'other-cluster')
       this.#refuse(
         `the archive belongs to cluster ${head?.cluster.toString(16)}, but the primary is cluster ${local.clusterId.toString(16)}`,
@@ -69,7 +83,7 @@ export class Admission {
   /** @param sinceMs by default, the refusal is final at once */
   refuseGoneBack({ dir }: LocalTimeline, sinceMs = Number.NEGATIVE_INFINITY): void {
     this.#behind ??= { dir, sinceMs };
-    this.#refuse('the primary is behind the archive, so it has been restored or emptied');
+    this.#refuse(GONE_BACK);
   }
 
   /** Call this when no new timeline is needed. */
@@ -100,7 +114,7 @@ export class Admission {
     if (completeMs > ((await consent.givenMs()) ?? completeMs) + CONSENT_MS) await consent.revoke();
   }
 
-  #refuse(reason: string): void {
+  #refuse(reason: string): undefined {
     const error = new SyncerError('ARCHIVE_REFUSED', `${reason}. ${ADVICE}`);
     if (error.message !== this.#refusal?.message) this.#options.errors.report(error);
     this.#refusal = error;

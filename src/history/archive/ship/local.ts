@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
-import { readIfExists, replaceFile } from '../../../base/util/files.ts';
+import { readIfExists, removeFile, replaceFile } from '../../../base/util/files.ts';
+import { damaged } from '../../store/damaged.ts';
 import { listTimelines, type TimelineFolder } from '../../store/layout.ts';
 import { factsFile, type SourceFacts } from '../../store/source-facts.ts';
-import { damaged } from '../../store/damaged.ts';
 
 /*
  * A local timeline's number and cluster can recur, in this data directory or another. So one that is
@@ -11,6 +11,7 @@ import { damaged } from '../../store/damaged.ts';
  */
 
 const WRITER_FILE = 'archive-writer';
+const REFUSAL_FILE = 'archive-refused';
 const WRITER = /^[0-9a-f]{16}$/;
 
 export interface LocalTimeline extends TimelineFolder {
@@ -36,6 +37,22 @@ export async function writerOf({ dir, writer }: LocalTimeline): Promise<string> 
   const created = randomBytes(8).toString('hex');
   await replaceFile(join(dir, WRITER_FILE), created);
   return created;
+}
+
+/** Records that a timeline is behind this head. It loses its ID, so that it cannot continue the head later. */
+export async function markRefused({ dir }: TimelineFolder, headId: string): Promise<void> {
+  await removeFile(join(dir, WRITER_FILE));
+  await replaceFile(join(dir, REFUSAL_FILE), headId);
+}
+
+export async function isAnyRefused(
+  timelines: readonly TimelineFolder[],
+  headId: string,
+): Promise<boolean> {
+  const heads = await Promise.all(
+    timelines.map(({ dir }) => readIfExists(join(dir, REFUSAL_FILE))),
+  );
+  return heads.includes(headId);
 }
 
 export async function factsOf({ dir }: LocalTimeline): Promise<SourceFacts> {
