@@ -93,7 +93,6 @@ test.each(firstVariant(['replica', 'mirror']))(
       code: 3,
       stdout: expect.stringContaining('ARCHIVE_KEY'),
     });
-    // The loss of the primary may interrupt a proof, but none may find a difference.
-    expect(instance.output).not.toMatch(/ARCHIVE_(?!PROOF)|HISTORY_FAILED|data differs/);
+    expect(instance.output).not.toMatch(/ARCHIVE_[A-Z]+|HISTORY_FAILED/);
   },
 );

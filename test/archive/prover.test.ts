@@ -111,6 +111,22 @@ test('a proof without a result is retried, and nothing is deleted meanwhile', as
   expect(host.head?.timeline).toBe(1);
 });
 
+test('a proof that the loss of the primary interrupts has not failed', async () => {
+  const host = (await Host.create(store, 3)).start();
+  const compare = vi.fn<ProverOptions['compare']>(async () => ({ result: 'equal' }));
+  compare.mockImplementationOnce(async () => {
+    host.isConnected = false;
+    return { result: 'not-confirmed' };
+  });
+  const { prover } = startProver(host, { compare, intervalMs: 60_000 });
+  await runUntil(() => !host.isConnected);
+  await runFor(15_000);
+  expect([host.errors, prover.problem, compare.mock.calls.length]).toEqual([[], undefined, 1]);
+  host.isConnected = true;
+  await runUntil(() => host.status.proven_at);
+  expect(host.errors).toEqual([]);
+});
+
 test('a primary that is not being followed is not compared', async () => {
   const { host } = await proven();
   host.isConnected = false;

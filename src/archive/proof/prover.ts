@@ -76,6 +76,7 @@ export class Prover {
   #failures = 0;
   // These times are on the monotonic clock.
   #passed: { readonly timeline: number; readonly atMs: number } | undefined;
+  #unfinished: { readonly timeline: number; readonly atMs: number } | undefined;
   #retryAtMs = 0;
   #faultShownUntilMs = 0;
 
@@ -91,13 +92,13 @@ export class Prover {
 
   /** Resolves at the abort, and never rejects. */
   run(signal: AbortSignal): Promise<void> {
-    const attempt = (): Promise<void> =>
-      this.#doDueWork(signal).catch((cause: unknown) => {
-        this.#backOff();
-        // The shipper reports why it has stopped.
-        if (!signal.aborted && this.#view !== undefined)
-          this.#report(toArchiveError(cause, 'ARCHIVE_PROOF', "complete the archive's proof"));
+    const attempt = async (): Promise<void> => {
+      const view = this.#view;
+      if (view === undefined) return;
+      await this.#doDueWork(view, signal).catch((cause: unknown) => {
+        if (!signal.aborted) this.#noteUnfinished(view.head.timeline, cause);
       });
+    };
     return repeat(attempt, POLL_MS, signal);
   }
 
@@ -112,12 +113,14 @@ export class Prover {
   get #isFollowing(): boolean {
     const { shipper, intervalMs } = this.#options;
     const { loss_seconds = Number.POSITIVE_INFINITY } = shipper.status;
-    return loss_seconds * 1_000 <= intervalMs + MAX_DELAY_MS;
+    // After an unfinished proof, the primary must have been heard from again.
+    const sinceMs = performance.now() - (this.#unfinished?.atMs ?? Number.NEGATIVE_INFINITY);
+    return loss_seconds * 1_000 <= Math.min(intervalMs + MAX_DELAY_MS, sinceMs);
   }
 
-  async #doDueWork(signal: AbortSignal): Promise<void> {
-    const [view, nowMs] = [this.#view, performance.now()];
-    if (view === undefined || nowMs < this.#retryAtMs) return;
+  async #doDueWork(view: View, signal: AbortSignal): Promise<void> {
+    const nowMs = performance.now();
+    if (nowMs < this.#retryAtMs) return;
     const base = currentBase(view.catalog);
     if (base === undefined) {
       await this.#options.shipper.beginAgain(signal);
@@ -131,7 +134,19 @@ export class Prover {
     const boundary = await this.#prove(base, signal);
     await removeFile(requestFile);
     this.#failures = 0;
+    this.#unfinished = undefined;
     if (boundary !== undefined) await this.#deleteBefore(boundary, signal);
+  }
+
+  /** A failover or an outage may have interrupted the proof, so only a second attempt can fail. */
+  #noteUnfinished(timeline: number, cause: unknown): void {
+    const isRepeated = this.#unfinished?.timeline === timeline;
+    this.#unfinished = { timeline, atMs: performance.now() };
+    this.#backOff();
+    // The shipper reports why it has stopped.
+    if (isRepeated && this.#view?.head.timeline === timeline)
+      this.#report(toArchiveError(cause, 'ARCHIVE_PROOF', "complete the archive's proof"));
+    else this.#options.logger.info({ reason: errorText(cause) }, "will repeat the archive's proof");
   }
 
   #backOff(): void {
