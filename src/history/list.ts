@@ -123,7 +123,7 @@ async function* listEntries(
     (listsAll && changes.some(({ kind }) => NOTABLE.includes(kind))) ||
     selectedIn(changes).length > 0;
 
-  for await (const replayed of replay.entries(indexes.to)) {
+  for await (const replayed of replay.entries(indexes.to, selection.revisions?.to)) {
     const { entry, changes, revision, uncertainty, alternatives } = replayed;
     if (filter.hasEnded(replayed)) return;
     if (!filter.selects(replayed)) continue;

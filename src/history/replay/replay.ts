@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { applyInTurns } from '../../apply/apply-in-turns.ts';
 import { representativeReleases, restrictToReading, sourceProfile } from '../../apply/semantics.ts';
 import type { SourceProfile } from '../../apply/types.ts';
+import { toSyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { Applied, Change, KeyRecord, MembershipState } from '../../base/model/changes.ts';
 import { compareVersions } from '../../base/model/versions.ts';
@@ -90,15 +91,20 @@ export class Replay implements AsyncDisposable {
   /**
    * Yields each entry while `state` still holds the data before it. A caller that stops the
    * iteration leaves the state there.
+   *
+   * @param lastRevision once the state has reached it, damage ends the replay without an error
    */
-  async *entries(lastIndex = Number.POSITIVE_INFINITY): AsyncGenerator<Replayed> {
+  async *entries(
+    lastIndex = Number.POSITIVE_INFINITY,
+    lastRevision = Number.POSITIVE_INFINITY,
+  ): AsyncGenerator<Replayed> {
     const { state, input } = this;
     yield* this.#pastRevisions();
     const remaining = Math.min(lastIndex, input.lastIndex) - state.resolved.index;
     using task = startTask('replaying the log', 'entries', Math.max(0, remaining));
     if (state.resolved.index >= lastIndex) return;
     let profile = profileAt(input.facts, state.resolved.index + 1, state.membership);
-    for await (const entries of input.entries()) {
+    for await (const entries of this.#batches(lastRevision)) {
       this.#workspace.signal.throwIfAborted();
       for (const entry of entries) {
         if (this.#footprint?.covers(entry) === false) return;
@@ -130,6 +136,15 @@ export class Replay implements AsyncDisposable {
     await using _input = this.input;
     await this.state.close();
     await rm(this.#dir, { recursive: true, force: true });
+  }
+
+  async *#batches(lastRevision: number): AsyncGenerator<readonly Entry[]> {
+    try {
+      yield* this.input.entries();
+    } catch (error) {
+      const isDamage = ['HISTORY_DAMAGED', 'ARCHIVE_DAMAGED'].includes(toSyncerError(error).code);
+      if (!isDamage || this.state.revision < lastRevision) throw error;
+    }
   }
 
   async *#pastRevisions(): AsyncGenerator<Replayed> {

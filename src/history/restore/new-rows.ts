@@ -19,9 +19,8 @@ export async function writeNewRows(
 ): Promise<void> {
   async function* batches(): AsyncGenerator<readonly Element[]> {
     let batch = new RowBatch();
-    for await (const { entry, changes, revision } of replay.entries(
-      kind === 'index' ? at : undefined,
-    )) {
+    const entries = kind === 'index' ? replay.entries(at) : replay.entries(undefined, at);
+    for await (const { entry, changes, revision } of entries) {
       if (kind === 'revision' && revision > at) break;
       // The base has these rows already.
       if (entry === undefined) continue;

@@ -235,6 +235,14 @@ describe.each(FAULTS)('an object that %s', (cause, fault) => {
     expect([await indexAt(archive, 5), await indexAt(archive, 10)]).toEqual([5, 10]);
   });
 
+  test('does not affect the last revision before it', async () => {
+    const archive = await twoBases();
+    archive.alter(sliceName(6), fault);
+    expect(await listed(archive, { revisions: { from: 5, to: 6 } })).toEqual(['4@4', '5@5']);
+    expect(await restored(archive, { kind: 'revision', at: 6 })).toMatchObject({ index: 5 });
+    await expect(listed(archive, { revisions: { from: 5, to: 7 } })).rejects.toThrow(cause);
+  });
+
   test('does no harm if a joined slice repeats it', async () => {
     const archive = await simple(33);
     archive.alter(sliceName(6), fault);
