@@ -12,7 +12,11 @@ const SILENCE_MS = 30_000;
 export class S3Store implements Store {
   readonly url: string;
 
-  constructor(url: string) {
+  static async open(url: string): Promise<S3Store> {
+    return new S3Store(url);
+  }
+
+  private constructor(url: string) {
     this.url = url;
   }
 
