@@ -59,6 +59,7 @@ export class Archiver {
       retention_seconds: archiveRetention,
       interval_seconds: archiveInterval,
       proof_problem: this.#role().kind === 'active' ? this.#prover?.problem : undefined,
+      hidden_objects: (this.#role().kind === 'active' && this.#prover?.hidden) || undefined,
       key: this.#key,
     };
   }

@@ -200,7 +200,9 @@ test("a locked bucket restores the periods that the status reported, after the l
     if (i % 2 === 0) await server.client.deleteObject({ Bucket, Key });
   }
 
-  expect(await succeed('status', ...archive.locationFlags)).toMatch(/revision 1\b/);
+  expect(await succeed('status', ...archive.locationFlags)).toMatch(
+    /revision 1\b.*add --archive-as-of/s,
+  );
   await using restored = await startRestored(programs, archive.readerFlags);
   using reader = connect(restored);
   const { kvs, header } = await reader.kv.range({ key: Buffer.of(0), range_end: Buffer.of(0) });

@@ -202,3 +202,12 @@ test('a long replay brings the next proof and its base forward', () => {
   expect(backlogs.map(each => isProofDue(60_000, each, dayMs))).toEqual([false, true, true, false]);
   expect(backlogs.map(each => isBaseWanted(each, dayMs))).toEqual([false, true, true, false]);
 });
+
+test('objects that survive only as noncurrent versions are reported until a proof finds none', async () => {
+  store.hidden.add(sliceName(1));
+  const { prover } = await proven();
+  expect([prover.hidden, prover.problem]).toEqual([1, undefined]);
+  store.hidden.clear();
+  await runUntil(() => prover.hidden === 0);
+  expect(comparisons).toBe(2);
+});

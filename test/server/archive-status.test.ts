@@ -49,6 +49,7 @@ test.each<[string, Partial<ArchiveStatus>, string[]]>([
   ['a silent backlog', { loss_seconds: 60 }, ['shipping bad']],
   ['an old proof', { proven_at: '2027-01-07T10:00:00.000Z' }, ['proof pending']],
   ['a failed proof', { proof_problem: { code: 'ARCHIVE_PROOF', text: '' } }, ['proof warning']],
+  ['deleted objects whose originals remain', { hidden_objects: 15 }, ['proof warning']],
   ['damage', { proof_problem: { code: 'ARCHIVE_DAMAGED', text: '' } }, ['proof warning']],
   [
     'a difference before any proof',

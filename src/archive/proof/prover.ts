@@ -72,6 +72,7 @@ export class Prover {
   readonly #options: ProverOptions;
   readonly #periodMs: number;
   #problem: ArchiveProblem | undefined;
+  #hidden = 0;
   #databaseBytes = 0;
   #failures = 0;
   // These times are on the monotonic clock.
@@ -88,6 +89,11 @@ export class Prover {
   /** Why the latest proof has not passed. */
   get problem(): ArchiveProblem | undefined {
     return this.#problem;
+  }
+
+  /** How many needed objects the latest proof found only as noncurrent versions. */
+  get hidden(): number {
+    return this.#hidden;
   }
 
   /** Resolves at the abort, and never rejects. */
@@ -192,6 +198,7 @@ export class Prover {
       { readFrom: firstUnproven(catalog) },
       signal,
     );
+    this.#hidden = checked.hidden;
     if (checked.hidden > 0)
       this.#options.errors.report(new SyncerError('ARCHIVE_DAMAGED', describeHidden(checked)));
     const [fault] = checked.faults;

@@ -51,7 +51,7 @@ export async function checkArchiveOf(config: Config, flags: CheckFlags): Promise
   };
   const options = { store, identities, connect, waitMs: flags.wait * 1_000, workspace };
   const report = await checkArchive(context, options);
-  if (report.result === 'different') await requestProof(context);
+  if (report.result === 'different' || report.objects?.hidden) await requestProof(context);
   return { report, hasStandby };
 }
 

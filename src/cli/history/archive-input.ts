@@ -4,6 +4,7 @@ import { required } from '../../base/util/required.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
 import { type GivenFlags, loadSettings } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
+import { TAMPERED } from '../../history/archive/catalog.ts';
 import { readIdentities } from '../../history/archive/format/keys.ts';
 import { identitiesFor } from '../../history/archive/format/slice.ts';
 import { readArchive } from '../../history/archive/read/archived-timelines.ts';
@@ -54,6 +55,7 @@ export async function openArchive(
   const store = resources.use(await openStore({ url, endpoint, asOfMs }));
   const onDamage = (reason: string): void => print(process.stderr, `warning: ${reason}\n`);
   const { timelines, catalog } = await readArchive(store, { identities, workspace, onDamage });
+  if (catalog.isTampered && asOfMs === undefined) onDamage(TAMPERED);
   return {
     origin: { kind: 'archive', path: url },
     timelines,

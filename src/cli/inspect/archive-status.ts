@@ -2,7 +2,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { printable } from '../../base/util/printable.ts';
 import { required } from '../../base/util/required.ts';
 import { formatSeconds } from '../../base/util/units.ts';
-import { periodsOf } from '../../history/archive/catalog.ts';
+import { periodsOf, TAMPERED } from '../../history/archive/catalog.ts';
 import { findHole, readSlice } from '../../history/archive/objects.ts';
 import { readContents } from '../../history/archive/read/contents.ts';
 import type { Period } from '../../history/archive/status.ts';
@@ -34,11 +34,12 @@ export async function showArchive(location: StoreOptions, flags: Flags): Promise
   const { bases, end } = required(outlines.at(-1), 'a timeline');
   const hole = await findHole(store, bases.at(-1)?.firstSlice ?? end.began, end.number, signal);
   const gaps = [...outlines.map(each => each.gapError), hole];
+  const tampering = catalog.isTampered && location.asOfMs === undefined ? [TAMPERED] : [];
   const archive: StoredArchive = {
     url: store.url,
     periods: periodsOf(catalog),
     proven_at: provenMs === undefined ? undefined : new Date(provenMs).toISOString(),
-    problems: [...new Set([...faults, ...gaps.flatMap(each => each?.message ?? [])])],
+    problems: [...new Set([...tampering, ...faults, ...gaps.flatMap(each => each?.message ?? [])])],
   };
   printResult(flags, { archive }, () => describe(archive).map(printable));
 }

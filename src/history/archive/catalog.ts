@@ -18,7 +18,12 @@ export interface StoredCatalog extends Catalog {
   readonly newest: number;
   /** The slices that would be among `ends`, but are missing or damaged. */
   readonly unreadable: readonly { readonly number: number; readonly error: SyncerError }[];
+  /** True if the newest slice or a needed base survives only as a noncurrent version. */
+  readonly isTampered: boolean;
 }
+
+export const TAMPERED =
+  'objects of the archive have been deleted or overwritten, so their originals are used. An intruder may also have added false ones: to exclude those, add --archive-as-of with a time before the intrusion';
 
 /** Throws ARCHIVE_DAMAGED for a slice that must not count as the end of a timeline. */
 export type HeaderReader = (number: number) => Promise<SliceHeader>;
@@ -45,7 +50,9 @@ export async function readCatalog(
       number = end.began - 1;
     }
   }
-  return { ends, bases, newest: newest?.number ?? 0, unreadable };
+  const hidden = { ends, bases: bases.filter(({ isHidden }) => isHidden) };
+  const isTampered = newest?.isHidden === true || ends.some(end => basesOf(hidden, end).length > 0);
+  return { ends, bases, newest: newest?.number ?? 0, unreadable, isTampered };
 }
 
 /** A foreign slice would hide the real timelines. So one that no base vouches for must fit the chain. */

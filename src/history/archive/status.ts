@@ -24,6 +24,8 @@ export interface ArchiveStatus {
   readonly proven_at?: string | undefined;
   /** Why a later proof has failed, or could not be completed. */
   readonly proof_problem?: ArchiveProblem | undefined;
+  /** How many needed objects the latest proof found only as noncurrent versions. Absent if none. */
+  readonly hidden_objects?: number | undefined;
   /** `confirmed` once a check or a restore has decrypted the archive. */
   readonly key: 'confirmed' | 'not-confirmed' | 'none';
   /** Why the archive does not advance. */

@@ -2,7 +2,7 @@ import { actionOf, isErrorCode } from '../../base/errors/error-codes.ts';
 import type { Metrics } from '../../base/metrics.ts';
 import type { Configuration } from '../../base/model/configuration.ts';
 import type { NextStep } from '../../base/model/next-step.ts';
-import { formatCountOf, formatSeconds, formatTime } from '../../base/util/units.ts';
+import { formatCount, formatCountOf, formatSeconds, formatTime } from '../../base/util/units.ts';
 import type { ArchiveProblem, ArchiveStatus } from '../../history/archive/status.ts';
 import type { Answer } from './overview/types.ts';
 
@@ -38,6 +38,7 @@ export function assessArchive(
   const findings = [
     ...shipping,
     ...assessProof(archive, configuration, nowMs),
+    ...assessHidden(archive),
     ...assessKey(archive),
   ];
   return findings.sort((a, b) => Number(b.state === 'bad') - Number(a.state === 'bad'));
@@ -88,6 +89,15 @@ function assessProof(
   if (proven_at !== undefined && nowMs - Date.parse(proven_at) < UNPROVEN_MS) return [];
   const evidence = `the archive has not been proven ${proven_at ? `since ${formatTime(proven_at)}` : 'yet'}`;
   return [{ subject, state: 'pending', evidence, next_step: WAIT }];
+}
+
+function assessHidden({ hidden_objects: hidden }: ArchiveStatus): ArchiveFinding[] {
+  if (hidden === undefined) return [];
+  const evidence = `${formatCount(hidden)} of the archive's objects have been deleted or overwritten, and their originals last only as long as the bucket's lock`;
+  const text =
+    "Find the cause, and replace the store's credentials. See EtcdSyncerArchiveUnproven in docs/runbooks.md.";
+  const next_step = { action: 'supply', needs: 'repair', text } as const;
+  return [{ subject: 'proof', state: 'warning', evidence, code: 'ARCHIVE_DAMAGED', next_step }];
 }
 
 function assessKey({ key }: ArchiveStatus): ArchiveFinding[] {

@@ -249,3 +249,14 @@ test('objects that survive only as noncurrent versions are counted, unless they 
   );
   expect(checked).toMatchObject({ hidden: 2, faults: [] });
 });
+
+test.each([
+  ['nothing', [], false],
+  ['an expired base', [baseAt(1), sliceName(1)], false],
+  ['a needed base', [baseAt(5)], true],
+  ['the newest slice', [sliceName(12)], true],
+])('the catalog tells a reader of tampering with %s', async (_, names, isTampered) => {
+  const { store } = await newArchive(number => ({ oldest: Math.min(number, 5) }));
+  for (const name of names) store.hidden.add(name);
+  expect(await readCatalog(store, signal)).toMatchObject({ isTampered });
+});
