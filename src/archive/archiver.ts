@@ -53,13 +53,15 @@ export class Archiver {
   get status(): ArchiveStatus {
     const { archiveRetention, archiveInterval } = this.#context.config;
     const problem = this.#problem;
+    const shipping = this.#shipper?.status;
+    const prover = this.#role().kind === 'active' ? this.#prover : undefined;
     return {
       url: this.#url,
-      ...(this.#shipper?.status ?? { state: problem ? 'blocked' : 'opening', problem }),
+      ...(shipping ?? { state: problem ? 'blocked' : 'opening', problem }),
       retention_seconds: archiveRetention,
       interval_seconds: archiveInterval,
-      proof_problem: this.#role().kind === 'active' ? this.#prover?.problem : undefined,
-      hidden_objects: (this.#role().kind === 'active' && this.#prover?.hidden) || undefined,
+      proof_problem: prover?.problem ?? shipping?.proof_problem,
+      hidden_objects: prover?.hidden || undefined,
       key: this.#key,
     };
   }

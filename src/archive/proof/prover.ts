@@ -11,7 +11,7 @@ import { toArchiveError } from '../../history/archive/format/errors.ts';
 import type { Damage, SliceHeader } from '../../history/archive/format/header.ts';
 import type { ArchivedBase } from '../../history/archive/format/names.ts';
 import type { Replayed, Shipper } from '../../history/archive/ship/shipper.ts';
-import { type ArchiveProblem, problemOf } from '../../history/archive/status.ts';
+import { type ArchiveProblem, FAULT_SHOWN_MS, problemOf } from '../../history/archive/status.ts';
 import type { Store } from '../../history/archive/stores/store.ts';
 import {
   checkObjects,
@@ -36,8 +36,6 @@ import {
 
 const POLL_MS = 1_000;
 const RETRIES = { firstMs: 10_000, maxMs: 3_600_000 };
-/** A fault stays in the status this long, so that an alert shows it although it is repaired at once. */
-const FAULT_SHOWN_MS = 3_600_000;
 /** An archive that lacks more than this beyond its interval is not following the primary. */
 const MAX_DELAY_MS = 10_000;
 

@@ -22,7 +22,7 @@ export interface ArchiveStatus {
   readonly interval_seconds: number;
   /** When the latest proof passed. */
   readonly proven_at?: string | undefined;
-  /** Why a later proof has failed, or could not be completed. */
+  /** Why a later proof has failed, or could not be completed. Otherwise the damage found in the last hour. */
   readonly proof_problem?: ArchiveProblem | undefined;
   /** How many needed objects the latest proof found only as noncurrent versions. Absent if none. */
   readonly hidden_objects?: number | undefined;
@@ -31,6 +31,9 @@ export interface ArchiveStatus {
   /** Why the archive does not advance. */
   readonly problem?: ArchiveProblem | undefined;
 }
+
+/** A fault stays in the status this long, so that an alert shows it although it is repaired at once. */
+export const FAULT_SHOWN_MS = 3_600_000;
 
 export interface ArchiveProblem {
   readonly code: string;

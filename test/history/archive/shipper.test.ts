@@ -251,6 +251,28 @@ describe('a failing store', () => {
     expect(await keysIn(store)).toBe(5);
   });
 
+  test.each(['within a minute of writes', 'at a start'])(
+    'a lost base is noticed %s, and reported for an hour after its replacement',
+    async when => {
+      const host = await shipping();
+      await host.shipper.record({ proven_ms: Date.now() }, signal);
+      await addLocalBase(host);
+      if (when === 'at a start') await host.stop();
+      rmSync((await host.recording.folder()).bases[0]?.path ?? '');
+      store.objects.delete(storedBases()[0] ?? '');
+      if (when === 'at a start') host.start();
+      vi.advanceTimersByTime(60_000);
+      await host.write(1);
+      await runUntil(() => codesOf(host).includes('ARCHIVE_DAMAGED'), 20_000);
+      await host.shipped();
+      expect(await keysIn(store)).toBe(4);
+      expect(host.status.proof_problem?.code).toBe('ARCHIVE_DAMAGED');
+      await host.stop();
+      vi.advanceTimersByTime(3_600_000);
+      expect(host.status.proof_problem).toBeUndefined();
+    },
+  );
+
   test('a start notices a hole after the newest base', async () => {
     const host = await shipping();
     for (const _ of [2, 3]) {

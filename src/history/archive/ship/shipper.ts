@@ -4,7 +4,7 @@ import { orAborted } from '../../../base/util/or-aborted.ts';
 import { pause, startRepeating } from '../../../base/util/pause.ts';
 import { type Catalog, periodsOf, readCatalog, type StoredCatalog } from '../catalog.ts';
 import { toArchiveError } from '../format/errors.ts';
-import { type ArchiveStatus, type Period, problemOf } from '../status.ts';
+import { type ArchiveStatus, FAULT_SHOWN_MS, type Period, problemOf } from '../status.ts';
 import { LostRace } from './chain-writer.ts';
 import { listLocalTimelines } from './local.ts';
 import type { ShipperOptions } from './options.ts';
@@ -29,7 +29,7 @@ const SLICES_PER_NOTE = 32;
 
 export type ShipperStatus = Pick<
   ArchiveStatus,
-  'state' | 'periods' | 'loss_seconds' | 'proven_at' | 'problem'
+  'state' | 'periods' | 'loss_seconds' | 'proven_at' | 'proof_problem' | 'problem'
 >;
 
 /**
@@ -43,6 +43,8 @@ export class Shipper {
   #catalog: Catalog | undefined;
   /** Why the last session has ended, or none can begin. */
   #problem: SyncerError | undefined;
+  /** A new timeline repairs this at once, but not the earlier moments that it has cost. */
+  #damage: { readonly error: SyncerError; readonly shownUntilMs: number } | undefined;
   #hasSteppedDown = false;
   /** How many more races this process may lose before it steps down. */
   #attempts = TAKEOVER_ATTEMPTS;
@@ -51,7 +53,12 @@ export class Shipper {
   #noted = 0;
 
   constructor(options: ShipperOptions) {
-    this.#options = options;
+    const report = (error: SyncerError): void => {
+      if (error.code === 'ARCHIVE_DAMAGED')
+        this.#damage = { error, shownUntilMs: performance.now() + FAULT_SHOWN_MS };
+      options.errors.report(error);
+    };
+    this.#options = { ...options, errors: { report } };
   }
 
   get status(): ShipperStatus {
@@ -64,11 +71,13 @@ export class Shipper {
     const problem = this.#session?.problem ?? this.#problem;
     const isForeign =
       problem?.code === 'ARCHIVE_REFUSED' && catalog?.ends.at(-1)?.cluster !== role.primary;
+    const { error: damage, shownUntilMs = 0 } = this.#damage ?? {};
     return {
       state: problem ? 'blocked' : this.#session ? 'shipping' : 'opening',
       periods,
       loss_seconds: isForeign ? undefined : this.#lossSeconds(periods?.at(-1)),
       proven_at: provenMs === undefined ? undefined : new Date(provenMs).toISOString(),
+      proof_problem: performance.now() < shownUntilMs ? problemOf(damage) : undefined,
       problem: problemOf(problem),
     };
   }

@@ -2,11 +2,12 @@ import { SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
 import { orDamage } from '../format/errors.ts';
 import type { SliceHeader } from '../format/header.ts';
 import { findHole, readSlice } from '../objects.ts';
+import { isHeadProven } from '../upkeep/damage.ts';
 import type { ChainWriter } from './chain-writer.ts';
 import type { ShipperOptions } from './options.ts';
 
-/** How often to check that the base still exists. The previous slice is checked after every upload of entries. */
-const CHECK = { slices: 32, ms: 20 * 60_000 };
+/** How often to check that the base and an earlier slice still exist. An idle primary must cost few requests. */
+const CHECK_MS = { writing: 60_000, idle: 20 * 60_000 };
 
 /** Tracks whether the head's timeline may continue, and why there is a gap after it. */
 export class Soundness {
@@ -48,6 +49,9 @@ export class Soundness {
         ? new SyncerError('ARCHIVE_DAMAGED', text)
         : await this.#findDamageSinceBase(signal);
     if (damage !== undefined) this.end(damage);
+    // A proof needs a base, so this is no unfinished first upload.
+    else if (this.#chain.bases.length === 0 && isHeadProven(this.#chain.catalog))
+      this.noteGap(new SyncerError('ARCHIVE_DAMAGED', "the newest timeline's bases are missing"));
     this.#checked = { number, atMs: performance.now() };
     this.#checkedIndex = this.#chain.head?.last ?? 0;
   }
@@ -55,8 +59,10 @@ export class Soundness {
   /** A store that has lost objects still takes new ones. Throws ARCHIVE_DAMAGED if the newest base is gone. */
   async checkIfDue(head: SliceHeader, signal: AbortSignal): Promise<void> {
     const { number, atMs } = this.#checked;
-    const isDue = head.number - number >= CHECK.slices || performance.now() - atMs >= CHECK.ms;
-    if (!isDue && head.last === this.#checkedIndex) return;
+    const hasWrites = head.last !== this.#checkedIndex;
+    const isDue = performance.now() - atMs >= (hasWrites ? CHECK_MS.writing : CHECK_MS.idle);
+    // The previous slice is checked after every upload of entries.
+    if (!isDue && !hasWrites) return;
     this.#checkedIndex = head.last;
     if (isDue) this.#checked = { number: head.number, atMs: performance.now() };
     const earlier = Math.max(isDue ? number : head.number - 1, head.began);
