@@ -83,7 +83,7 @@ async function connectPromoted(
     if (!(error instanceof SyncerError)) throw error;
     context.logger.info(
       { reason: errorText(error) },
-      'the archive does not belong to the standby either',
+      'could not compare the archive with the standby',
     );
     return undefined;
   }

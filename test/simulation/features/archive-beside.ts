@@ -7,9 +7,10 @@ import type { Stage } from '../world/stage.ts';
 import { feature } from './feature.ts';
 import { quiet, stopClients } from './steps/clients.ts';
 import { backUpPrimary, idOf, restore, type Side } from './steps/clusters.ts';
-import { ADOPT, exitsWith, FAILOVER, json, must, succeeds, UNDO } from './steps/commands.ts';
+import { ADOPT, exitsWith, FAILOVER, json, must, spawn, succeeds, UNDO } from './steps/commands.ts';
 import { given, times, wait } from './steps/flow.ts';
 import { put } from './steps/keys.ts';
+import { followOutput } from './steps/logs.ts';
 import { restartWith, serviceOf, whileKilled, whileStopped } from './steps/machines.ts';
 import { learnersAt } from './steps/members.ts';
 import { kill, killActive, start } from './steps/power.ts';
@@ -196,6 +197,23 @@ feature(
       assert.deepEqual([result, archive.restored.from], ['equal', 'local-history']);
     },
     audits(0),
+  ],
+);
+feature(
+  'archive-check-unreachable',
+  'check does not call the archive foreign if neither cluster answers',
+  ['replica-archive'],
+  [
+    kill('a'),
+    kill('b'),
+    async stage => {
+      const { process, ended } = spawn(serviceOf(stage), 'check');
+      const output = followOutput(process);
+      await ended;
+      assert.match(output(), /could not compare the archive with the standby/);
+    },
+    start('a'),
+    start('b'),
   ],
 );
 feature(
