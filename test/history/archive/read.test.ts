@@ -141,6 +141,25 @@ describe('a restore', () => {
     expect(slicesRead(archive)[0]).toBe(11);
   });
 
+  test.each(['base', 'slices'])(
+    'reports no damage if retention deletes its %s meanwhile',
+    async lost => {
+      const archive = await twoBases();
+      using opened = await open(archive);
+      archive.fields = { oldest: 11 };
+      await archive.writeUpTo(21);
+      const names = lost === 'base' ? archive.bases.slice(0, 1) : [2, 3, 4].map(sliceName);
+      for (const name of names) archive.store.objects.delete(name);
+      const { timelines, workspace, dir } = opened;
+      await expect(
+        restore(timelines, { target: at(5), out: join(dir, 'out.db'), workspace }),
+      ).rejects.toMatchObject({
+        code: 'HISTORY_RANGE',
+        message: expect.stringContaining(`The archive now begins at ${iso(10)}.`),
+      });
+    },
+  );
+
   test('is refused even just after the end, and before the start', async () => {
     const archive = await simple(5);
     expect(await refusal(archive, { kind: 'time', at: minute(5) + 1 })).toContain(

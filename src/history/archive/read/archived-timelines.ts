@@ -35,6 +35,7 @@ export async function readArchive(store: Store, options: ReadOptions): Promise<A
   const { catalog, outlines, faults } = await readContents(store, workspace.signal, async number =>
     authenticate(await downloads.slice(number), identities),
   );
+  downloads.oldest = catalog.ends.at(-1)?.oldest ?? 1;
   for (const fault of faults) onDamage(fault);
   const reading = {
     downloads,
