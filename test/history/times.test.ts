@@ -55,6 +55,18 @@ test('entries are late while the log falls behind, although they keep arriving',
   expect(marksOf(arrivals).last).toEqual({ index: 30, timeMs: 30_000, isLate: true });
 });
 
+test.for([
+  ['an outage', 1_000],
+  ['the start of a timeline', -1],
+] as const)('a check that has stalled since %s does not make entries punctual', ([, untilMs]) => {
+  const arrivals = new Arrivals(5);
+  idle(arrivals, 0, untilMs);
+  arrivals.contact(1_500, 21_000);
+  arrivals.commit(9, 21_010);
+  idle(arrivals, 21_500, 23_000);
+  expect(marksOf(arrivals).gapAt(21_005)?.toMs).toBe(21_010);
+});
+
 test('a mark waits until its entries are on disk', () => {
   const arrivals = new Arrivals(0);
   arrivals.commit(3, 0);

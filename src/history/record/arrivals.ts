@@ -16,7 +16,8 @@ export class Arrivals {
   /** When the last mark was begun. */
   #markedMs = Number.NEGATIVE_INFINITY;
   #contactMs = Number.NEGATIVE_INFINITY;
-  #outageBeganMs = Number.NEGATIVE_INFINITY;
+  /** Having been caught up before this time says nothing about the entries since the last outage. */
+  #staleBeforeMs = Number.NEGATIVE_INFINITY;
   #caughtUpMs = Number.NEGATIVE_INFINITY;
 
   constructor(index: number) {
@@ -28,7 +29,7 @@ export class Arrivals {
     return (
       nowMs - this.#contactMs <= SILENCE_MS &&
       nowMs - this.#caughtUpMs <= BEHIND_MS &&
-      this.#caughtUpMs > this.#outageBeganMs
+      this.#caughtUpMs > this.#staleBeforeMs
     );
   }
 
@@ -59,10 +60,10 @@ export class Arrivals {
   }
 
   #noteContact(nowMs: number): void {
-    if (nowMs - this.#contactMs > SILENCE_MS) this.#outageBeganMs = this.#contactMs;
+    if (nowMs - this.#contactMs > SILENCE_MS) this.#staleBeforeMs = nowMs - SILENCE_MS;
     // The clock was set back, so the times noted so far cannot be compared with later ones.
     if (isInFuture(this.#contactMs, nowMs))
-      this.#markedMs = this.#outageBeganMs = this.#caughtUpMs = Number.NEGATIVE_INFINITY;
+      this.#markedMs = this.#staleBeforeMs = this.#caughtUpMs = Number.NEGATIVE_INFINITY;
     this.#contactMs = nowMs;
   }
 }

@@ -19,7 +19,7 @@ import {
   type Usage,
 } from '../store/retention.ts';
 import { type HistoryJob, runInChild } from './base-jobs.ts';
-import type { LogTap } from './log-tap.ts';
+import { arrivalMsOf, type LogTap } from './log-tap.ts';
 
 /** A database is on disk up to three times while a base is made, and twice more in the reserve. */
 const COPIES_ON_DISK = 5;
@@ -202,10 +202,10 @@ export class BaseMaker {
     const file = await tap.source.download(pathOf.work(root), room, signal);
     // If the log has begun again, its new timeline must exist before the download counts as done.
     await tap.idle();
+    if (file === undefined || tap.dir !== dir) return;
     // A timeline's times must not decrease, even if the clock was set back.
-    const timeMs = Math.max(Date.now(), endMs);
-    if (file !== undefined && tap.dir === dir)
-      await this.#run({ kind: 'import', root, dir, file, timeMs }, signal);
+    const timeMs = Math.max(await arrivalMsOf(file), endMs);
+    await this.#run({ kind: 'import', root, dir, file, timeMs }, signal);
   }
 
   async #run(job: HistoryJob, signal: AbortSignal): Promise<void> {

@@ -128,8 +128,9 @@ export class LogTap implements LogObserver {
     this.#flush();
     this.#withTimeline(async ({ dir, times }) => {
       const pending = this.source.snapshots.find(index);
-      const path = pathOf.received(dir, index, Math.max(Date.now(), times.last.timeMs));
-      if (pending) await unlessMissing(link(pending.file, path));
+      if (pending === undefined) return;
+      const timeMs = Math.max(await arrivalMsOf(pending.file), times.last.timeMs);
+      await unlessMissing(link(pending.file, pathOf.received(dir, index, timeMs)));
     });
     await this.#queue;
   }
@@ -197,17 +198,19 @@ export class LogTap implements LogObserver {
     const { continued, shared } = await findContinued(timelines, segments);
     const dir = continued?.dir ?? (await this.#create(timelines.at(-1)));
     await linkSegments(segments.slice(shared), dir);
-    const timeMs = Math.max(Date.now(), continued?.endMs ?? 0);
+    const needsBase = continued === undefined || !hasSnapshot(continued);
+    const pending = needsBase ? this.source.snapshots.find(base.index) : undefined;
+    const previous = timelines.findLast(hasSnapshot);
+    const beganMs = pending ? await arrivalMsOf(pending.file, previous?.endMs) : Date.now();
+    const timeMs = Math.max(beganMs, continued?.endMs ?? 0);
     // A killed process may have marked a commit that it had not written to the log.
     const index = Math.max(commit, continued?.lastIndex ?? 0);
     const times = await TimeMarkWriter.open(pathOf.times(dir, index), index, timeMs);
-    const needsBase = continued === undefined || !hasSnapshot(continued);
     this.#timeline = { dir, times, awaitsFirstEntry: needsBase && base.index === 0 };
     await addEmptyBase(this.#timeline);
     if (!needsBase) return;
-    const pending = this.source.snapshots.find(base.index);
     if (pending) await unlessMissing(link(pending.file, pathOf.received(dir, base.index, timeMs)));
-    else await this.#storeSwitchover(dir, base, timelines.findLast(hasSnapshot), timeMs);
+    else await this.#storeSwitchover(dir, base, previous, timeMs);
     await syncDirectory(dir);
   }
 
@@ -263,6 +266,15 @@ export class LogTap implements LogObserver {
       await this.#close().catch(this.#onFailed);
     });
   }
+}
+
+/**
+ * Returns when a snapshot's last byte arrived, but no time in the future. The clock would also count
+ * its verification, a stalled disk or a restart, during which the source has accepted more writes.
+ */
+export async function arrivalMsOf(file: string, earliestMs = 0): Promise<number> {
+  const writtenMs = (await unlessMissing(stat(file)))?.mtimeMs ?? Number.POSITIVE_INFINITY;
+  return Math.min(Math.max(Math.ceil(writtenMs), earliestMs), Date.now());
 }
 
 /** A switchover that is resumed opens the old source's log again, after the new source's. */

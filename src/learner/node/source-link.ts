@@ -118,6 +118,8 @@ export class SourceLink {
   #savingPeers: Promise<void> = Promise.resolve();
   readonly #startedMs = performance.now();
   #lastMessageMs: number | undefined;
+  /** The commit index in the last append. That of a heartbeat stops at what the learner has. */
+  #announcedCommit = 0;
   /** When part of an append last arrived. */
   #arrivedMs = Number.NEGATIVE_INFINITY;
   /** The commit index at which a snapshot was last refused in order to keep the backlog. */
@@ -560,9 +562,16 @@ export class SourceLink {
           if (message.type === MessageType.App) {
             this.#snapshotStall.markProgress();
             this.#options.onAppend?.(message.entries);
+            this.#announcedCommit = message.commit;
           }
+          const before = this.node.commit;
           if (!this.shortcut.holdsBack(message)) this.node.receive(message);
-          this.#context.history?.noteContact(this.leaderCommit.msSinceCaughtUp);
+          // While committed entries are held up, a heartbeat must not tell the history that there are none.
+          const isBehind =
+            before < Math.max(this.#announcedCommit, this.leaderCommit.index) ||
+            this.transport.isReceivingSnapshot;
+          if (!isBehind || this.node.commit > before)
+            this.#context.history?.noteContact(this.leaderCommit.msSinceCaughtUp);
         },
         onPartialAppend: () => {
           this.#arrivedMs = performance.now();

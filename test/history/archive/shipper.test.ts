@@ -324,7 +324,7 @@ describe('two writers', () => {
     expect([...first.errors, ...second.errors]).toEqual([]);
   });
 
-  test('the loser of a race stands back until the other has been silent for 5 minutes', async () => {
+  test('the loser of a race steps down until the other has been silent for 5 minutes', async () => {
     const first = await shipping();
     const second = await shipping();
     await Promise.all([first.write(1), second.write(1)]);

@@ -49,8 +49,8 @@ interface Restored {
 }
 
 /**
- * The archive's judge. It collects what `status` claims, and restores that on a machine which has only
- * the URL and the key. It knows nothing about the archive's format.
+ * Collects what `status` claims about the archive, and restores that on a machine which has only the
+ * URL and the key. It knows nothing about the archive's format.
  */
 export class Auditor {
   readonly store: StoreServer;
@@ -326,7 +326,13 @@ export class Auditor {
       .during(clusterId, -Infinity, Infinity)
       .filter(each => each.state.store.revision === revision);
     const equal = all.filter(each => contentsOf(each.state, isExact).join() === contents.join());
-    const timely = equal.findLast(each => each.untilMs >= fromMs && each.fromMs <= untilMs);
+    // An entry may change nothing that is compared, such as a delete that finds no key.
+    const sinceMs = (version: Version): number => {
+      const previous = all[all.indexOf(version) - 1];
+      const isSame = previous?.untilMs === version.fromMs && equal.includes(previous);
+      return isSame ? sinceMs(previous) : version.fromMs;
+    };
+    const timely = equal.findLast(each => each.untilMs >= fromMs && sinceMs(each) <= untilMs);
     if (timely !== undefined) return timely;
     const gave = `${what} gives revision ${revision} of ${clusterId}`;
     if (all.length === 0) throw new Error(`${gave}, which that cluster has never had`);

@@ -11,13 +11,16 @@ import {
   rehearsal,
   restorePrimary,
 } from '../world/actions.ts';
+import { injecting } from '../world/injection.ts';
+import { APP_PREFIX } from '../world/setup.ts';
 import { WITH_ARCHIVES } from '../world/situations.ts';
 import type { Stage } from '../world/stage.ts';
 import { feature, WHOLE_LOG } from './feature.ts';
 import { stopClients } from './steps/clients.ts';
 import { fails, must, succeeds } from './steps/commands.ts';
-import { given, keeping, until, wait } from './steps/flow.ts';
+import { given, keeping, times, until, wait } from './steps/flow.ts';
 import { type Machine, whileKilled, whileStopped } from './steps/machines.ts';
+import { firewall, TO_LEARNER, TO_PEER_PORT } from './steps/network.ts';
 import { kill, killActive, start, startAll } from './steps/power.ts';
 import { failOver } from './steps/promotions.ts';
 import { switchOver } from './steps/reversals.ts';
@@ -108,6 +111,21 @@ feature(
   ],
   KEPT,
 );
+feature(
+  'archive-empty-deletes',
+  'deletes that find no key leave a restored state current',
+  ['archive-watch'],
+  [
+    stopClients,
+    wait(30),
+    times(3, wait(5), ({ world, clients }) =>
+      clients.clientOf(world.primary).delete({ key: `${APP_PREFIX}absent` }),
+    ),
+    wait(70),
+    stage => auditorOf(stage).audit(),
+  ],
+  KEPT,
+);
 
 /* Timelines. */
 
@@ -116,6 +134,31 @@ feature(
   "an outage that outlasts the primary's log leaves a gap in the archive",
   ['archive'],
   [whileKilled(outrunLog), recovery, hasPeriods('a raft', 'a raft')],
+  KEPT,
+);
+feature(
+  'archive-stalled-snapshot',
+  'a snapshot has the time of its arrival, even if the disk then stalls',
+  ['archive'],
+  [
+    injecting(
+      'timeout',
+      /sync \/data\/snapshot$/,
+      inTurn(whileKilled(outrunLog), wait(30)),
+    ),
+  ],
+  KEPT,
+);
+feature(
+  'archive-stalled-learner',
+  'heartbeats during a stalled snapshot do not extend the previous timeline',
+  ['archive'],
+  [
+    firewall([TO_LEARNER, 'refusal'], [TO_PEER_PORT, 'refusal']),
+    outrunLog,
+    firewall(),
+    injecting('timeout', /sync \/data\/snapshot$/, wait(30)),
+  ],
   KEPT,
 );
 feature(
@@ -182,7 +225,7 @@ feature(
 );
 feature(
   'archive-second-writer',
-  'a service stands back for a second writer, and refuses to share the archive with another cluster',
+  'a service steps down for a second writer, and refuses to share the archive with another cluster',
   ['archive'],
   [
     withRival({}, untilRefused('s0')),
