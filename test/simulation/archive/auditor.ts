@@ -27,7 +27,7 @@ const CALM_LAG_MS = 150;
 const LAG_MS = 3_000 + CALM_LAG_MS;
 /** A recovery has seen a healthy archive for this long before it asks for an audit. */
 const CALM_MS = 12_000;
-/** How much newer a restored state may be. A base has the time at which it was requested. */
+/** How much newer a restored state may be. */
 const LEAD_MS = 1_000;
 /** How many earlier figures for the loss one audit tries. */
 const SAMPLES = 2;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import type { ArchiveReport } from '../../../src/archive/check/report.ts';
 import { auditorOf } from '../archive/accidents.ts';
-import { type Action, inTurn, recovery, restoreAnew } from '../world/actions.ts';
+import { type Action, inTurn, recovery, restoreWithNewId } from '../world/actions.ts';
 import { WITH_ARCHIVES } from '../world/situations.ts';
 import type { Stage } from '../world/stage.ts';
 import { feature } from './feature.ts';
@@ -264,7 +264,7 @@ feature(
       audits(3, 'not-confirmed'),
       start('a'),
       wait(5),
-      restoreAnew,
+      restoreWithNewId,
       audits(3, 'other-cluster'),
     ),
   ],

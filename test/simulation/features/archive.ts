@@ -140,13 +140,7 @@ feature(
   'archive-stalled-snapshot',
   'a snapshot has the time of its arrival, even if the disk then stalls',
   ['archive'],
-  [
-    injecting(
-      'timeout',
-      /sync \/data\/snapshot$/,
-      inTurn(whileKilled(outrunLog), wait(30)),
-    ),
-  ],
+  [injecting('timeout', /sync \/data\/snapshot$/, inTurn(whileKilled(outrunLog), wait(30)))],
   KEPT,
 );
 feature(

@@ -5,7 +5,7 @@ import {
   powerOff,
   powerOn,
   recovery,
-  restoreAnew,
+  restoreWithNewId,
   withoutDirectory,
 } from '../world/actions.ts';
 import { feature } from './feature.ts';
@@ -152,7 +152,7 @@ feature(
     given(
       stage => clusterOf(stage, 'a').image(),
       image => [
-        restoreAnew,
+        restoreWithNewId,
         must('adopt --overwrite=<a> --force'),
         replicatesFrom('b'),
         async ({ world: { standby }, judge }) =>

@@ -9,7 +9,7 @@ import {
   powerOff,
   powerOn,
   rebuild,
-  restoreAnew,
+  restoreWithNewId,
   reversal,
 } from '../world/actions.ts';
 import { DATA_DIR } from '../world/setup.ts';
@@ -446,7 +446,7 @@ feature(
   'an outdated directory offers to confirm a promoted cluster that has a new ID',
   ['replica'],
   [
-    outdatedBy(failOver, restoreAnew),
+    outdatedBy(failOver, restoreWithNewId),
     untilStatus(({ verdict }) => verdict?.action?.includes('--confirm-primary') === true),
   ],
 );

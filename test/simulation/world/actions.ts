@@ -60,7 +60,7 @@ export const option =
   };
 
 /** From a backup that has just been taken, under a new ID. */
-export const restoreAnew: Action = async ({ world, judge }) => {
+export const restoreWithNewId: Action = async ({ world, judge }) => {
   const { primary } = world;
   const options = { bumpRevision: 1_000, newClusterId: world.newClusterId() };
   judge.destroy(primary, () => primary.restore(world.stateOf(primary), options));

@@ -17,8 +17,8 @@ import {
   rebuild,
   recovery,
   rehearsal,
-  restoreAnew,
   restorePrimary,
+  restoreWithNewId,
   reversal,
   withoutDirectory,
   writing,
@@ -124,7 +124,7 @@ export const REGRESSIONS = {
       reversal,
       withoutDirectory(async stage => {
         const { id } = stage.world.primary;
-        await restoreAnew(stage);
+        await restoreWithNewId(stage);
         await stage.operator.failOverAtStandby(id);
       }),
     ),
@@ -137,14 +137,19 @@ export const REGRESSIONS = {
   'repeated-failback-from-new-id': {
     title: "a failback ends replication from the promoted cluster's former ID",
     setup: PAIRS.mirror,
-    script: inTurn(failover, outdatedBy(recovery, restoreAnew), recovery, async ({ world }) => {
-      const values = [...liveValues(world.stateOf(world.standby))];
-      const active = values.filter(
-        ([, value]) => /"writer"/.test(value) && !/"(successor|promoted)"/.test(value),
-      );
-      if (active.length !== 1)
-        throw new Error(`the standby has ${active.length} checkpoints in use`);
-    }),
+    script: inTurn(
+      failover,
+      outdatedBy(recovery, restoreWithNewId),
+      recovery,
+      async ({ world }) => {
+        const values = [...liveValues(world.stateOf(world.standby))];
+        const active = values.filter(
+          ([, value]) => /"writer"/.test(value) && !/"(successor|promoted)"/.test(value),
+        );
+        if (active.length !== 1)
+          throw new Error(`the standby has ${active.length} checkpoints in use`);
+      },
+    ),
   },
   'passive-of-lost-history': {
     title:
@@ -207,7 +212,7 @@ export const REGRESSIONS = {
   'return-to-new-id': {
     title: "a mirror's old primary gets a standby again after a restore under a new ID",
     setup: PAIRS.watch,
-    script: returnToRestored(restoreAnew),
+    script: returnToRestored(restoreWithNewId),
   },
   'return-to-restored': {
     title: "a mirror's old primary gets a standby again after a restore",
@@ -217,7 +222,7 @@ export const REGRESSIONS = {
   'return-to-new-replica-id': {
     title: "a replica's old primary gets a standby again after a restore under a new ID",
     setup: PAIRS.replica,
-    script: returnToRestored(restoreAnew),
+    script: returnToRestored(restoreWithNewId),
   },
   'return-to-restored-replica': {
     title: "a replica's old primary gets a standby again after a restore",

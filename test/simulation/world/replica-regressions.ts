@@ -9,8 +9,8 @@ import {
   rebuild,
   recovery,
   rehearsal,
-  restoreAnew,
   restorePrimary,
+  restoreWithNewId,
   reversal,
   withoutDirectory,
   writing,
@@ -107,7 +107,7 @@ export const REPLICA_REGRESSIONS = {
   'failback-missed-and-primary-restored': {
     title: 'a directory from before a failback is recognized although the primary was restored',
     setup: SINGLE,
-    script: inTurn(failover, outdatedBy(recovery, restoreAnew)),
+    script: inTurn(failover, outdatedBy(recovery, restoreWithNewId)),
   },
   'diverged-in-rehearsal-without-base': {
     title: "a rehearsal can be ended without its base although the primary's history has diverged",
