@@ -106,7 +106,7 @@ describe('one writer', () => {
     const host = await shipping();
     store.requests.length = 0;
     await runFor(300_000);
-    expect(store.requests).toEqual([`create ${sliceName(2)}`]);
+    expect(store.requests).toEqual([`create ${sliceName(2)}`, `read ${storedBases()[0]}`]);
     expect(host.status.loss_seconds).toBe(0);
     host.isConnected = false;
     await runFor(20_000);
@@ -272,6 +272,15 @@ describe('a failing store', () => {
       expect(host.status.proof_problem).toBeUndefined();
     },
   );
+
+  test('an emptied store is noticed at the next empty slice', async () => {
+    const host = await shipping();
+    store.objects.clear();
+    vi.advanceTimersByTime(240_000);
+    await runUntil(() => codesOf(host).includes('ARCHIVE_DAMAGED'), 20_000);
+    await host.shipped();
+    expect(await keysIn(store)).toBe(3);
+  });
 
   test('a start notices a hole after the newest base', async () => {
     const host = await shipping();

@@ -18,7 +18,8 @@ export class Soundness {
   /** Why there is a gap after this timeline. */
   #gap: { readonly timeline: number; readonly error: SyncerError } | undefined;
   #checked = { number: 0, atMs: 0 };
-  #checkedIndex = 0;
+  /** The head at the last call of `checkIfDue`. */
+  #seen: Pick<SliceHeader, 'number' | 'last'> = { number: 0, last: 0 };
 
   constructor(options: Pick<ShipperOptions, 'store' | 'errors'>, chain: ChainWriter) {
     this.#options = options;
@@ -53,17 +54,20 @@ export class Soundness {
     else if (this.#chain.bases.length === 0 && isHeadProven(this.#chain.catalog))
       this.noteGap(new SyncerError('ARCHIVE_DAMAGED', "the newest timeline's bases are missing"));
     this.#checked = { number, atMs: performance.now() };
-    this.#checkedIndex = this.#chain.head?.last ?? 0;
+    this.#seen = this.#chain.head ?? this.#seen;
   }
 
   /** A store that has lost objects still takes new ones. Throws ARCHIVE_DAMAGED if the newest base is gone. */
   async checkIfDue(head: SliceHeader, signal: AbortSignal): Promise<void> {
     const { number, atMs } = this.#checked;
-    const hasWrites = head.last !== this.#checkedIndex;
+    const [hasSlice, hasWrites] = [
+      head.number !== this.#seen.number,
+      head.last !== this.#seen.last,
+    ];
+    this.#seen = head;
     const isDue = performance.now() - atMs >= (hasWrites ? CHECK_MS.writing : CHECK_MS.idle);
-    // The previous slice is checked after every upload of entries.
-    if (!isDue && !hasWrites) return;
-    this.#checkedIndex = head.last;
+    // Each slice costs one read: of the base if it is empty, and otherwise of its predecessor.
+    if (!isDue && !hasWrites) return hasSlice ? await this.#chain.requireBase(signal) : undefined;
     if (isDue) this.#checked = { number: head.number, atMs: performance.now() };
     const earlier = Math.max(isDue ? number : head.number - 1, head.began);
     const damage = await this.#chain.findDamage(earlier, signal);
