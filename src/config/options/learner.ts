@@ -2,7 +2,7 @@ import { APPLIES } from '../../base/model/configuration.ts';
 import { COMMANDS_USING, file, type OptionTable, secretFile, type ValuesOf } from '../option.ts';
 import { dialedPeerUrl, flag, list, peerUrl, text } from '../values.ts';
 
-/** Options for etcd-syncer's learner in the source: its peer port, certificates and name. */
+/** Options for etcd-syncer's learner in the source: its peer port and certificates. */
 export const LEARNER_OPTIONS = {
   listenPeerUrls: {
     schema: list(peerUrl),
@@ -58,14 +58,6 @@ export const LEARNER_OPTIONS = {
     default: false,
     help: 'add the learner to the primary if it is not a member yet',
     commands: COMMANDS_USING.replication,
-    appliesTo: APPLIES.learner,
-  },
-  name: {
-    schema: text.regex(/^[\w.-]{1,64}$/, 'must be 1 to 64 letters, digits, dots or dashes'),
-    default: 'etcd-syncer',
-    placeholder: '<name>',
-    help: 'member name of the learner',
-    commands: COMMANDS_USING.learner,
     appliesTo: APPLIES.learner,
   },
 } as const satisfies OptionTable;

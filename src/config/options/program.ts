@@ -1,10 +1,18 @@
 import { APPLIES } from '../../base/model/configuration.ts';
 import { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { COMMANDS_USING, file, type OptionTable, type ValuesOf } from '../option.ts';
-import { duration, flag, logLevel, logSize, path, word } from '../values.ts';
+import { duration, flag, logLevel, logSize, path, text, word } from '../values.ts';
 
-/** Options for the process itself: its data directory, configuration file and logging. */
+/** Options for the process itself: its name, data directory, configuration file and logging. */
 export const PROGRAM_OPTIONS = {
+  name: {
+    schema: text.regex(/^[\w.-]{1,64}$/, 'must be 1 to 64 letters, digits, dots or dashes'),
+    default: 'etcd-syncer',
+    placeholder: '<name>',
+    help: "selects the configuration that `init --name` has written; also the learner's member name and the metric label `pair`",
+    commands: COMMANDS_USING.all,
+    appliesTo: APPLIES.always,
+  },
   dataDir: {
     schema: path.transform(text => new DataDir(text)),
     default: 'etcd-syncer.data',
