@@ -119,7 +119,7 @@ export class Prover {
     const { loss_seconds = Number.POSITIVE_INFINITY } = shipper.status;
     // After an unfinished proof, the primary must have been heard from again.
     const sinceMs = performance.now() - (this.#unfinished?.atMs ?? Number.NEGATIVE_INFINITY);
-    return loss_seconds * 1_000 <= Math.min(intervalMs + MAX_DELAY_MS, sinceMs);
+    return loss_seconds * 1_000 < Math.min(intervalMs + MAX_DELAY_MS, sinceMs);
   }
 
   async #doDueWork(view: View, signal: AbortSignal): Promise<void> {
