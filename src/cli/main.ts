@@ -8,7 +8,8 @@ import { resolver } from '../base/net/lookup.ts';
 import { printable } from '../base/util/printable.ts';
 import { VERSION } from '../base/version.ts';
 import { COMMANDS, groupCommands } from './commands.ts';
-import { normalizeArgs } from './options/normalize-args.ts';
+import { asksForJson, normalizeArgs } from './options/normalize-args.ts';
+import { printJsonError } from './terminal/json.ts';
 import { columnsOf, print, printGeneral, reflow, verbatim } from './terminal/print.ts';
 import { showProgress } from './terminal/progress.ts';
 import { citeManualIn, runnable } from './terminal/runnable.ts';
@@ -98,9 +99,17 @@ setInterval(
 
 /** Prints the error and returns the exit code. */
 function reportError(error: unknown): number {
-  if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : EXIT_USAGE;
+  const isJson = asksForJson(process.argv.slice(2));
+  if (error instanceof CommanderError) {
+    if (error.exitCode === 0) return 0;
+    // Commander has written the message to standard error.
+    const message = error.message.replace(/^error: /, '');
+    if (isJson) printJsonError({ code: 'CONFIG_INVALID', message });
+    return EXIT_USAGE;
+  }
   const failure = toSyncerError(error);
   const message = runnable(failure.message).split('\n').map(printable).join('\n');
+  if (isJson) printJsonError({ code: failure.code, message, ...failure.result });
   print(process.stderr, [
     `${failure.code}: ${message}`,
     verbatim(`See: etcd-syncer explain ${failure.code}`),

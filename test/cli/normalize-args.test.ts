@@ -1,7 +1,7 @@
 import { Command } from 'commander';
 import { expect, test } from 'vitest';
 import { addOptions } from '../../src/cli/options/command-options.ts';
-import { normalizeArgs } from '../../src/cli/options/normalize-args.ts';
+import { asksForJson, normalizeArgs } from '../../src/cli/options/normalize-args.ts';
 import { type GivenFlags, loadConfig } from '../../src/config/load.ts';
 
 /**
@@ -73,4 +73,19 @@ test('suggests the equivalent of an etcdctl flag, and does not print the value o
   expect(() => parsed(['run', '--endpoints=a:2379'])).toThrow('--source-endpoints');
   expect(() => parsed(['run', '--password=secret'])).toThrow('--dest-password-file');
   expect(() => parsed(['run', '--pasword=secret'])).toThrow(/unknown option '--pasword'/);
+});
+
+test.each([
+  ['status --json', true],
+  ['status -json=1 --bogus', true],
+  ['status -w json', true],
+  ['status -wjson', true],
+  ['status --write-out=json', true],
+  ['status --json --json=false', false],
+  ['status --json false', false],
+  ['status -w table', false],
+  ['history --key json', false],
+  ['auth settle -- --json', false],
+])('%j asks for errors as JSON: %s', (line, expected) => {
+  expect(asksForJson(line.split(' '))).toBe(expected);
 });

@@ -1,28 +1,33 @@
 import type { NextStep } from '../model/next-step.ts';
 import type { ErrorCode } from './error-codes.ts';
 
+interface SyncerErrorOptions extends ErrorOptions {
+  readonly next?: NextStep;
+  readonly result?: object;
+}
+
 /**
  * The type of every error that an operator can see. The catalogue in error-codes.ts explains each
  * code.
  */
 export class SyncerError extends Error {
   readonly code: ErrorCode;
-  /**
-   * Structured context for logs and `--json`. Must never contain a key's value, a password or a
-   * hash.
-   */
+  /** Structured context for logs. Must never contain a key's value, a password or a hash. */
   readonly details: Readonly<Record<string, unknown>>;
   /** Replaces the catalogue's advice in the verdict, while a service keeps meeting this error. */
   readonly next: NextStep | undefined;
+  /** The fields that --json prints beside `code` and `message`. They are public, unlike `details`. */
+  readonly result: object | undefined;
 
   constructor(
     code: ErrorCode,
     message: string,
     details: Readonly<Record<string, unknown>> = {},
-    { next, ...options }: ErrorOptions & { readonly next?: NextStep } = {},
+    { next, result, ...options }: SyncerErrorOptions = {},
   ) {
     super(message, options);
     this.next = next;
+    this.result = result;
     this.name = 'SyncerError';
     this.code = code;
     this.details = details;

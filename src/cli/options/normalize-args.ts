@@ -69,6 +69,19 @@ export function normalizeArgs(program: Command, args: readonly string[]): string
   return [...normalized, ...args.slice(end)];
 }
 
+/** Knows the spellings that `normalizeArgs` accepts, but also works on a command line that it refuses. */
+export function asksForJson(args: readonly string[]): boolean {
+  const flags = args.includes('--') ? args.slice(0, args.indexOf('--')) : args;
+  const answers = flags.map((arg, index) => {
+    const next = flags[index + 1];
+    if (/^--?json$/.test(arg)) return next !== 'false';
+    if (/^--?json=/.test(arg)) return parseBoolean(arg.replace(/.*=/, '') || 'true');
+    const joined = /^(-w|--write-out)$/.test(arg) ? `${arg}=${next}` : arg;
+    return /^(-w=?|--write-out=)json$/.test(joined) || undefined;
+  });
+  return answers.findLast(answer => answer !== undefined) ?? false;
+}
+
 /** Turns etcdctl's `-w json`, in any of its spellings, into `--json`. */
 function translateWriteOut(command: Command, args: readonly string[]): string[] {
   const result: string[] = [];

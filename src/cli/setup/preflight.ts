@@ -18,6 +18,7 @@ import {
   preferPlainLog,
   stderrLogger,
 } from '../terminal/command-io.ts';
+import { printJson } from '../terminal/json.ts';
 import { item, print, printGeneral } from '../terminal/print.ts';
 import { runnable } from '../terminal/runnable.ts';
 import { addVerbose, isVerbose } from '../terminal/verbose.ts';
@@ -79,9 +80,8 @@ export function preflightCommand(parent: Command): void {
       const meansKit = options.standbyOnly === true || isKitFile(loaded.config.config);
       const check = meansKit ? checkEmergencyKit : checkService;
       const findings = await check(loaded, onFinding);
-      if (options.json === true) {
-        process.stdout.write(`${JSON.stringify({ findings }, null, 2)}\n`);
-      } else printGeneral(process.stdout, ['', summaryOf(findings)]);
+      if (options.json === true) printJson({ findings });
+      else printGeneral(process.stdout, ['', summaryOf(findings)]);
       if (findings.some(({ state }) => state === 'error' || state === 'unknown'))
         process.exitCode = EXIT_FAILED;
     });

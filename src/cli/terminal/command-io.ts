@@ -7,6 +7,7 @@ import type { ProgramConfig } from '../../config/options/program.ts';
 import type { Config } from '../../config/options.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
 import { openService } from '../pair/own-service.ts';
+import { printJson } from './json.ts';
 import { plainLog } from './plain-log.ts';
 import { print, type Text } from './print.ts';
 import { sendProgressTo } from './progress.ts';
@@ -63,9 +64,7 @@ export function printResult(
   else print(process.stdout, text());
 }
 
-export function printJson(object: unknown): void {
-  process.stdout.write(`${JSON.stringify(object, null, 2)}\n`);
-}
+export { printJson };
 
 export function printNote(text: string): void {
   print(process.stderr, `note: ${runnable(text)}`.split('\n').map(printable));
