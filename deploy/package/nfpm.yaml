@@ -16,9 +16,13 @@ contents:
   - {src: tree, dst: /usr/lib/etcd-syncer, type: tree}
   - {src: ../lib/etcd-syncer/bin/etcd-syncer, dst: /usr/bin/etcd-syncer, type: symlink}
   - {src: tree/deploy/systemd/etcd-syncer.service, dst: /usr/lib/systemd/system/etcd-syncer.service}
+  - {src: tree/deploy/systemd/etcd-syncer@.service, dst: /usr/lib/systemd/system/etcd-syncer@.service}
   - {src: tree/deploy/systemd/etcd-syncer-gateway.service, dst: /usr/lib/systemd/system/etcd-syncer-gateway.service}
+  - {src: tree/deploy/systemd/etcd-syncer-gateway@.service, dst: /usr/lib/systemd/system/etcd-syncer-gateway@.service}
   - {src: tree/deploy/systemd/etcd-syncer-kit.service, dst: /usr/lib/systemd/system/etcd-syncer-kit.service}
+  - {src: tree/deploy/systemd/etcd-syncer-kit@.service, dst: /usr/lib/systemd/system/etcd-syncer-kit@.service}
   - {src: tree/deploy/systemd/etcd-syncer-kit.timer, dst: /usr/lib/systemd/system/etcd-syncer-kit.timer}
+  - {src: tree/deploy/systemd/etcd-syncer-kit@.timer, dst: /usr/lib/systemd/system/etcd-syncer-kit@.timer}
 
   # In the deb, postinstall.sh creates the configuration.
   - {dst: /etc/etcd-syncer, type: dir}

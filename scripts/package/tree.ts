@@ -13,11 +13,10 @@ import { NODE_VERSION, type Platform } from './pins.ts';
 export const ROOT = join(import.meta.dirname, '../..');
 
 const PROJECT_FILES = ['package.json', ...manifest.files.filter(name => !name.startsWith('!'))];
-export const UNITS = [
-  'etcd-syncer.service',
-  'etcd-syncer-gateway.service',
-  'etcd-syncer-kit.service',
-];
+export const UNITS = ['etcd-syncer', 'etcd-syncer-gateway', 'etcd-syncer-kit'].flatMap(name => [
+  `${name}.service`,
+  `${name}@.service`,
+]);
 const LICENSES = 'THIRD-PARTY-LICENSES.txt';
 
 /** The packages that the bundle loads from node_modules. */

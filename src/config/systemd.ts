@@ -5,16 +5,34 @@ import { printable } from '../base/util/printable.ts';
 /* What the program knows about the packaged units in deploy/systemd. */
 
 export const PACKAGED_CONFIG = '/etc/etcd-syncer/config.yaml';
-export const DROP_IN_FOLDER = '/etc/systemd/system/etcd-syncer.service.d';
 /** systemd allocates it at each start, unless the host has a user of this name. */
 export const SERVICE_USER = 'etcd-syncer';
 export const GATEWAY_CONFIG = '/etc/etcd-syncer/gateway.yaml';
-export const GATEWAY_DROP_IN_FOLDER = '/etc/systemd/system/etcd-syncer-gateway.service.d';
 export const GATEWAY_DATA_DIR = '/var/lib/etcd-syncer-gateway';
 
-/** True if this is the packaged unit's configuration file, on a host that runs systemd. */
-export function isServiceConfig(path: string | undefined): boolean {
-  return path === PACKAGED_CONFIG && existsSync('/run/systemd/system');
+const NAMED_CONFIG =
+  /^\/etc\/etcd-syncer\/(?!(?:gateway|etcd-syncer)\.)([a-z0-9][a-z0-9_-]{0,39})\.yaml$/;
+
+type Unit = 'etcd-syncer' | 'etcd-syncer-gateway' | 'etcd-syncer-kit';
+
+/**
+ * Returns the packaged unit, or the instance of its template, that belongs to a service's
+ * configuration file. Its state directory in /var/lib has the same name.
+ */
+export function unitOf(path: string | undefined, unit: Unit = 'etcd-syncer'): string | undefined {
+  if (path === PACKAGED_CONFIG) return unit;
+  const name = NAMED_CONFIG.exec(path ?? '')?.[1];
+  return name && `${unit}@${name}`;
+}
+
+/** Like `unitOf`, but only on a host that runs systemd. */
+export function installedUnitOf(path: string | undefined, unit?: Unit): string | undefined {
+  return existsSync('/run/systemd/system') ? unitOf(path, unit) : undefined;
+}
+
+/** Returns the drop-in that `init` writes. */
+export function dropInOf(unit: string): string {
+  return `/etc/systemd/system/${unit}.service.d/init.conf`;
 }
 
 /** True for the packaged gateway's configuration file, and for the others that `init` writes. */
@@ -24,7 +42,8 @@ export function isGatewayFile(path = ''): boolean {
 
 /** The command to suggest for starting etcd-syncer with this configuration file. */
 export function startCommand(path: string | undefined): string {
-  return isServiceConfig(path) ? '`systemctl enable --now etcd-syncer`' : '`etcd-syncer run`';
+  const unit = installedUnitOf(path);
+  return unit ? `\`systemctl enable --now ${unit}\`` : '`etcd-syncer run`';
 }
 
 /** Returns the lines that give the service, which runs as a dynamic user, a copy of a file. */

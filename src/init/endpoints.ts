@@ -13,7 +13,9 @@ export const MEMBERS_ADDED = 'Its other members were added, in case one is down.
 
 export interface Reach {
   /** The voting etcd servers. */
-  readonly members: readonly Pick<Member, 'peerUrls' | 'clientUrls'>[];
+  readonly members: readonly (Pick<Member, 'peerUrls' | 'clientUrls'> & {
+    readonly name?: string;
+  })[];
   /** Those of `urlsBehind` at which the cluster has answered. */
   readonly answering?: readonly string[];
 }

@@ -9,7 +9,7 @@ import { shellQuote } from '../base/util/shell-quote.ts';
 import { clientFilesOf } from '../clusters/client-files.ts';
 import { ETCDCTL_VARIABLES, type OptionPrefix } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
-import { GATEWAY_DATA_DIR, isServiceConfig } from '../config/systemd.ts';
+import { dropInOf, installedUnitOf } from '../config/systemd.ts';
 import { portOf } from '../config/virtual-urls.ts';
 import { isGatewayAt } from '../gateway/forwarding/loop-probe.ts';
 import { addressOf } from '../gateway/settings.ts';
@@ -25,8 +25,8 @@ import { isSecure } from './endpoints.ts';
 import type { Facts } from './facts.ts';
 import {
   findGatewayObstacle,
-  gatewayChoices,
   type GatewayFacts,
+  gatewayChoices,
   gatewayFileOf,
   gatewayLogins,
   type LoginFacts,
@@ -34,7 +34,7 @@ import {
 import { findFreePorts } from './host.ts';
 import { exists, type NewFiles, readIfExists } from './new-files.ts';
 import { type InitFlags, OPTION_PREFIXES, roleOf, type Settings } from './request.ts';
-import { filesIn, GATEWAY_DROP_IN, shareWithService } from './service.ts';
+import { filesIn, shareWithService } from './service.ts';
 
 /* Writes a gateway's configuration, certificates and password, which can be copied to other hosts without the service's. */
 
@@ -82,23 +82,25 @@ export interface GatewayRequest {
   readonly config: Config;
   readonly facts: Facts;
   readonly flags: InitFlags;
+  /** The ports of the host's other configurations. */
+  readonly reserved?: readonly number[];
 }
 
 export async function writeGateway(
   request: GatewayRequest,
   files: NewFiles,
 ): Promise<GatewaySetup> {
-  const { out, settings, config, facts } = request;
+  const { out, settings, config, facts, reserved = [] } = request;
   const obstacle = findGatewayObstacle(facts) ?? (await findOtherGateway(config));
   if (obstacle !== undefined) return { kind: 'impossible', obstacle };
   const file = gatewayFileOf(out);
   const existing = readIfExists(file);
   if (existing !== undefined && !isWrittenByInit(existing)) return { kind: 'other file', file };
 
-  const port = await findFreePorts(LISTEN_HOST, portOf(config.listenAddr), 1);
-  const isUnit = isServiceConfig(out);
+  const port = await findFreePorts(LISTEN_HOST, portOf(config.listenAddr), 1, reserved);
+  const unit = installedUnitOf(out, 'etcd-syncer-gateway');
   const gateway = {
-    dataDir: isUnit ? GATEWAY_DATA_DIR : config.dataDir.suggestedForGateway.path,
+    dataDir: unit ? `/var/lib/${unit}` : config.dataDir.suggestedForGateway.path,
     listenAddr: `${LISTEN_HOST}:${port}`,
     metricsAddr: request.flags.metricsAddr?.toString(),
     passwordFile: passwordFileOf(out),
@@ -111,10 +113,10 @@ export async function writeGateway(
   const login = prepareLogin(request, gateway.passwordFile, files);
   const all: Settings = Object.assign({}, ...choices.map(choice => choice.settings));
   const identities = Object.values(gateway.identities);
-  const hasDropIn =
-    isUnit && shareWithService({ out: file, dropIn: GATEWAY_DROP_IN }, all, identities, files);
+  const dropIn = unit && dropInOf(unit);
+  const hasDropIn = dropIn && shareWithService({ out: file, dropIn }, all, identities, files);
   const named = filesIn(all).map(([, path]) => path);
-  const needed = new Set([file, ...named, ...(hasDropIn ? [GATEWAY_DROP_IN] : [])]);
+  const needed = new Set([file, ...named, ...(hasDropIn ? [dropIn] : [])]);
   const fileList = fileListOf(out);
   files.replace(fileList, `${[...needed].join('\n')}\n`);
   return { kind: 'written', file, fileList, login, ...gateway };

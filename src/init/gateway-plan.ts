@@ -110,6 +110,7 @@ export function gatewayChoices(
     [`${side}Key`]: identities[side]?.key ?? service[`${side}Key`],
   }));
   return [
+    { reason: "The service's name, which labels the metrics.", settings: { name: service.name } },
     {
       reason: "As in the service's file. Leave these as they are when the clusters change roles.",
       settings: { mode, sourceEndpoints, destEndpoints, checkpointPrefix, prefix, excludePrefix },

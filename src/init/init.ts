@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { isIPv6 } from 'node:net';
-import { dirname, join, parse } from 'node:path';
+import { join } from 'node:path';
 import { SyncerError } from '../base/errors/errors.ts';
 import type { Finding } from '../base/errors/finding.ts';
 import type { Logger } from '../base/logger.ts';
@@ -12,7 +12,7 @@ import { hostsOf } from '../config/hosts.ts';
 import { type LoadedConfig, loadConfig, loadSettings, type OptionPrefix } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import { advertiseUrls } from '../config/own-urls.ts';
-import { isServiceConfig } from '../config/systemd.ts';
+import { dropInOf, installedUnitOf } from '../config/systemd.ts';
 import { isWildcard } from '../config/values.ts';
 import { portOf } from '../config/virtual-urls.ts';
 import { DataDir } from '../storage/data-dir/data-dir.ts';
@@ -32,11 +32,13 @@ import { type GatewaySetup, writeGateway } from './gateway-files.ts';
 import { chooseHttpAddress } from './ha.ts';
 import { addressesToward, findFreePorts } from './host.ts';
 import { type Kit, writeKit } from './kit-files.ts';
+import { dataDirFor, nameOfFile, refuseMemberName } from './naming.ts';
+import { readNeighbors, refuseShared, reservedPorts } from './neighbors.ts';
 import { exists, isUntouchedSample, NewFiles, refuseExisting } from './new-files.ts';
 import { keyTypeFor, preparePeerIdentity } from './peer-identity.ts';
 import { type Plan, peerUrlsOf, plan, withImpliedSource } from './plan.ts';
 import { type InitFlags, OPTION_PREFIXES, readGiven, type Settings } from './request.ts';
-import { DROP_IN, shareWithService } from './service.ts';
+import { shareWithService } from './service.ts';
 import {
   listPeerUrls,
   surveyDestination,
@@ -60,6 +62,12 @@ export interface InitOptions {
   readonly validate: (loaded: LoadedConfig) => void;
   /** Runs `preflight`, and returns the first thing that would keep replication from starting. */
   readonly findFault: (config: Config) => Promise<Fault | undefined>;
+}
+
+/** With what is known about the host's other configurations. */
+interface Placed extends InitOptions {
+  readonly reserved: readonly number[];
+  readonly warnings: readonly string[];
 }
 
 type Fault = Pick<Finding, 'code' | 'text'>;
@@ -89,7 +97,8 @@ export async function initialize(options: InitOptions): Promise<Outcome> {
   if (!isUntouchedSample(out)) refuseExisting(out);
   using files = new NewFiles();
   const { settings, passwords } = readGiven(flags, environment);
-  let given = settings;
+  const name = settings.name ?? nameOfFile(out, environment);
+  let given: Settings = { ...settings, ...(name && { name }) };
   for (const [side, password] of Object.entries(passwords)) {
     const path = join(credentialsFolder(out), `${side}-password`);
     files.write(path, `${password}\n`);
@@ -107,29 +116,34 @@ export async function initialize(options: InitOptions): Promise<Outcome> {
   const context = { ...asGiven, config: await surveyPrefixes(asGiven) };
   const { config } = context;
   const dataDir = given.dataDir === undefined ? new DataDir(dataDirFor(out)) : config.dataDir;
+  const neighbors = readNeighbors(out, environment);
+  refuseShared({ ...config, dataDir }, neighbors);
+  const reserved = [...reservedPorts(neighbors), portOf(String(flags.metricsAddr))];
+  const placed = { ...options, reserved, warnings: neighbors.warnings };
   const isNewPair = given.checkpointPrefix === undefined && !exists(dataDir.identity.path);
   if (config.source === 'zookeeper') {
     const ensemble = { clusterId: await surveyEnsemble(context) };
     const dest = await surveyDestination(context, ensemble, isNewPair);
-    const host = await surveyHost(out, config, given, NO_MEMBERS, dest);
+    const host = await surveyHost(placed, config, given, NO_MEMBERS, dest);
     const facts = { given, config, dest, host, identities: clients };
-    return await writePlan(options, facts, planZooKeeper(facts), files);
+    return await writePlan(placed, facts, planZooKeeper(facts), files);
   }
   const source = await surveySource(context);
+  refuseMemberName(config, source);
   const hasStandby = config.destEndpoints.length > 0;
   const dest = hasStandby ? await surveyDestination(context, source, isNewPair) : undefined;
-  const host = await surveyHost(out, config, given, source, dest ?? NO_MEMBERS);
+  const host = await surveyHost(placed, config, given, source, dest ?? NO_MEMBERS);
   const surveyed = { given, config, source, dest, host, identities: clients };
   const identities = await withPeerIdentities(options, surveyed, hosts, files);
   const peerRequests = keepRequests(flags, identities, files);
   if (peerRequests !== undefined) return peerRequests;
 
   const facts = { ...surveyed, identities, archive: await prepareArchive(out, surveyed, files) };
-  return await writePlan(options, facts, await findWorkingPlan(facts, options), files);
+  return await writePlan(placed, facts, await findWorkingPlan(facts, options), files);
 }
 
 async function writePlan(
-  options: InitOptions,
+  options: Placed,
   facts: SourceFacts | CommonFacts,
   chosen: Plan,
   files: NewFiles,
@@ -141,10 +155,11 @@ async function writePlan(
   validate(loaded);
   if (isUntouchedSample(out)) files.setAside(out);
   files.write(out, configText(chosen.choices));
-  const dropIn = isServiceConfig(out) ? writeDropIn(options, all, facts, files) : undefined;
+  const dropIn = writeDropIn(options, all, facts, files);
   const forFailover = await writeFailoverFiles(options, facts, all, loaded.config, files);
   files.keep();
-  return { kind: 'written', facts, plan: chosen, dropIn, ...forFailover };
+  const summary = [...chosen.summary, ...options.warnings];
+  return { kind: 'written', facts, plan: { ...chosen, summary }, dropIn, ...forFailover };
 }
 
 /** Returns the drop-in's path, if the unit needs one. */
@@ -154,14 +169,16 @@ function writeDropIn(
   { config: { archive }, identities }: SourceFacts | CommonFacts,
   files: NewFiles,
 ): string | undefined {
+  const unit = installedUnitOf(out);
+  if (unit === undefined) return undefined;
   const access = archive === undefined ? [] : archiveAccess(out, archive, environment, files);
-  const paths = { out, dropIn: DROP_IN };
+  const paths = { out, dropIn: dropInOf(unit) };
   const isNeeded = shareWithService(paths, settings, Object.values(identities), files, access);
-  return isNeeded ? DROP_IN : undefined;
+  return isNeeded ? paths.dropIn : undefined;
 }
 
 async function writeFailoverFiles(
-  { out, flags }: InitOptions,
+  { out, flags, reserved }: Placed,
   facts: SourceFacts | CommonFacts,
   settings: Settings,
   config: Config,
@@ -170,7 +187,7 @@ async function writeFailoverFiles(
   if (!('source' in facts))
     return { gateway: undefined, kit: await writeKit({ out, flags }, files) };
   if (!isPair(facts)) return { gateway: undefined, kit: undefined };
-  const gateway = await writeGateway({ out, settings, config, facts, flags }, files);
+  const gateway = await writeGateway({ out, settings, config, facts, flags, reserved }, files);
   const { sourcePeers, standbyPeers } = config;
   const peerUrls = {
     source: sourcePeers.length > 0 ? sourcePeers : peerUrlsOf(facts.source),
@@ -333,7 +350,7 @@ async function previewPeerUrls(
 }
 
 async function surveyHost(
-  out: string,
+  { out, reserved }: Placed,
   config: Config,
   given: Settings,
   source: Reach,
@@ -348,25 +365,22 @@ async function surveyHost(
   const [address = '127.0.0.1'] = addresses.source;
   const firstPort = portOf(config.listenPeerUrls[0] ?? '');
   const isPortGiven = (given.listenPeerUrls ?? given.initialAdvertisePeerUrls) !== undefined;
+  const size = Math.max(source.members.length, dest.members.length);
+  const peerPorts = Math.max(PEER_PORTS, 2 * size + 3);
   const httpAddress = chooseHttpAddress(config, addresses);
   const httpHost = isIPv6(httpAddress) ? `[${httpAddress}]` : httpAddress;
   return {
     addresses,
-    peerPort: isPortGiven ? firstPort : await findFreePorts(address, firstPort, PEER_PORTS),
+    peerPort: isPortGiven
+      ? firstPort
+      : await findFreePorts(address, firstPort, peerPorts, reserved),
     httpListen:
       given.httpListen === undefined
-        ? `${httpHost}:${await findFreePorts(httpAddress, portOf(config.httpListen), 1)}`
+        ? `${httpHost}:${await findFreePorts(httpAddress, portOf(config.httpListen), 1, reserved)}`
         : config.httpListen,
     dataDir: dataDirFor(out),
     standbyPasswordFile: join(credentialsFolder(out), 'standby-password'),
   };
-}
-
-/** The systemd unit's directory, or else one beside the file. */
-function dataDirFor(out: string): string {
-  return out.startsWith('/etc/')
-    ? '/var/lib/etcd-syncer'
-    : join(dirname(out), `${parse(out).name}.data`);
 }
 
 function clientSettings(side: OptionPrefix, { ca, cert, key }: TlsFiles = {}): Settings {

@@ -10,6 +10,7 @@ import type { Settings } from './request.ts';
 export const KIT_CONFIG = 'config.yaml';
 
 const CLUSTERS: readonly OptionName[] = [
+  'name',
   'source',
   'mode',
   'sourceName',

@@ -1,9 +1,9 @@
-import { GATEWAY_USER } from '../base/model/auth.ts';
 import { errorText } from '../base/errors/errors.ts';
+import { GATEWAY_USER } from '../base/model/auth.ts';
 import { readConfigFile } from '../config/config-file.ts';
 import type { Context } from '../config/context.ts';
 import { type Config, OPTIONS } from '../config/options.ts';
-import { isServiceConfig } from '../config/systemd.ts';
+import { dropInOf, installedUnitOf } from '../config/systemd.ts';
 import { choicesText, isWrittenByInit } from './config-text.ts';
 import { fileListOf, passwordFileOf, prepareLogin, type WrittenGateway } from './gateway-files.ts';
 import {
@@ -15,7 +15,7 @@ import {
 } from './gateway-plan.ts';
 import { exists, NewFiles, readIfExists } from './new-files.ts';
 import { OPTION_PREFIXES } from './request.ts';
-import { GATEWAY_DROP_IN, shareWithService } from './service.ts';
+import { shareWithService } from './service.ts';
 import { surveyLogins } from './survey.ts';
 
 /* Gives the gateway the login that `init` would have given it, if auth has been enabled since. */
@@ -53,10 +53,10 @@ export async function renewGateway(
   if (isChanged) {
     // Appended, because the operator may have edited the rest.
     files.replace(file, `${text.trimEnd()}\n\n${choicesText([loginChoice(added, passwordFile)])}`);
-    const isUnit = isServiceConfig(out);
-    if (isUnit) shareAgain(file, files);
+    const unit = installedUnitOf(out, 'etcd-syncer-gateway');
+    if (unit) shareAgain(file, dropInOf(unit), files);
     const listed = (readIfExists(fileList) ?? file).trimEnd().split('\n');
-    const needed = new Set([...listed, passwordFile, ...(isUnit ? [GATEWAY_DROP_IN] : [])]);
+    const needed = new Set([...listed, passwordFile, ...(unit ? [dropInOf(unit)] : [])]);
     files.replace(fileList, `${[...needed].join('\n')}\n`);
   }
   files.keep();
@@ -94,12 +94,12 @@ async function findFacts(context: Context): Promise<LoginFacts | undefined> {
 }
 
 /** Writes the unit's drop-in again, so that it passes the password too. */
-function shareAgain(file: string, files: NewFiles): void {
+function shareAgain(file: string, dropIn: string, files: NewFiles): void {
   const given = readConfigFile(file);
   const settings = Object.entries(OPTIONS).map(([name, { flag }]) => [
     name,
     given.get(flag)?.value,
   ]);
-  if (exists(GATEWAY_DROP_IN)) files.setAside(GATEWAY_DROP_IN);
-  shareWithService({ out: file, dropIn: GATEWAY_DROP_IN }, Object.fromEntries(settings), [], files);
+  if (exists(dropIn)) files.setAside(dropIn);
+  shareWithService({ out: file, dropIn }, Object.fromEntries(settings), [], files);
 }

@@ -1,14 +1,11 @@
 import { chmodSync, statSync } from 'node:fs';
-import { dirname, join, resolve } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import { isWorldReadable } from '../base/secret-file.ts';
 import { environmentName, OPTIONS, type OptionName } from '../config/options.ts';
-import { credentialLines, DROP_IN_FOLDER, GATEWAY_DROP_IN_FOLDER } from '../config/systemd.ts';
+import { credentialLines } from '../config/systemd.ts';
 import type { Identity } from './certificates.ts';
 import { exists, type NewFiles, refuseExisting } from './new-files.ts';
 import type { Settings } from './request.ts';
-
-export const DROP_IN: string = join(DROP_IN_FOLDER, 'init.conf');
-export const GATEWAY_DROP_IN: string = join(GATEWAY_DROP_IN_FOLDER, 'init.conf');
 
 /** The unit's ProtectHome and PrivateTmp hide these folders. */
 export const HIDDEN: RegExp = /^\/(home|root|run\/user|tmp|var\/tmp)\//;

@@ -1,6 +1,6 @@
 import { shellQuote } from '../../base/util/shell-quote.ts';
 import type { Config } from '../../config/options.ts';
-import { isServiceConfig, SERVICE_USER } from '../../config/systemd.ts';
+import { installedUnitOf, SERVICE_USER } from '../../config/systemd.ts';
 import { isBucket } from '../../history/archive/stores/open-store.ts';
 import type { ArchiveFacts } from '../../init/facts.ts';
 import type { Step } from './init-steps.ts';
@@ -13,7 +13,7 @@ export const LAST_ARCHIVE_STEP: Step = [
 
 /** A dynamic user's ID can change at any start, so it cannot own a folder outside systemd's. */
 export function folderStep({ archive }: Config, out: string): Step {
-  if (archive === undefined || isBucket(archive) || !isServiceConfig(out)) return [];
+  if (archive === undefined || isBucket(archive) || !installedUnitOf(out)) return [];
   return [
     "Create the service's user, and give it the archive's folder:",
     `  systemd-sysusers --inline 'u ${SERVICE_USER}'`,

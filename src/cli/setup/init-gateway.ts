@@ -1,7 +1,7 @@
 import { GATEWAY_USER } from '../../base/model/auth.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
 import type { Config } from '../../config/options.ts';
-import { isServiceConfig } from '../../config/systemd.ts';
+import { installedUnitOf } from '../../config/systemd.ts';
 import type { GatewaySetup, WrittenGateway } from '../../init/gateway-files.ts';
 import type { GatewayRenewal } from '../../init/renew-gateway.ts';
 import { OPTION_PREFIXES, SIDE_NAMES } from '../../init/request.ts';
@@ -23,15 +23,16 @@ export function gatewaySteps(gateway: GatewaySetup, config: Config): Step[] {
       ],
     ];
   const { file, fileList, listenAddr } = gateway;
+  const unit = installedUnitOf(config.config, 'etcd-syncer-gateway');
   const clients = `Clients of ${listenAddr} then follow the primary:`;
   return [
     ...certificateSteps(gateway, config),
     ...loginSteps(gateway, config),
-    isServiceConfig(config.config)
+    unit
       ? [
           `Start a gateway on each application's host, which needs the package too. ${clients}`,
           `  tar -cPT ${shellQuote(fileList)} | ssh HOST tar -xP`,
-          '  ssh HOST systemctl enable --now etcd-syncer-gateway',
+          `  ssh HOST systemctl enable --now ${unit}`,
         ]
       : [
           `Start a gateway, here or on any host that has the files listed in ${fileList}. ${clients}`,
@@ -63,16 +64,17 @@ export function renewalSteps(gateway: GatewayRenewal): Step[] {
   const { fileList, config, isChanged, mustKeepUser } = gateway;
   const login = loginSteps(gateway, config);
   if (!isChanged) return login;
+  const unit = installedUnitOf(config.config, 'etcd-syncer-gateway');
   const keep = `Add ${GATEWAY_USER} to dest-keep-users in ${config.config}, and restart etcd-syncer.`;
   return [
     mustKeepUser ? [keep] : [],
     ...login,
-    isServiceConfig(config.config)
+    unit
       ? [
           "Copy the gateway's files to each of its hosts, and restart it. Until then, it cannot follow a failover:",
           `  tar -cPT ${shellQuote(fileList)} | ssh HOST tar -xP`,
           '  ssh HOST systemctl daemon-reload',
-          '  ssh HOST systemctl restart etcd-syncer-gateway',
+          `  ssh HOST systemctl restart ${unit}`,
         ]
       : [
           `Restart each gateway with the files listed in ${fileList}. Until then, it cannot follow a failover.`,

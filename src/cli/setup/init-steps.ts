@@ -2,10 +2,10 @@ import { basename, dirname, join } from 'node:path';
 import type { Finding } from '../../base/errors/finding.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
 import type { Config } from '../../config/options.ts';
-import { isServiceConfig, PACKAGED_CONFIG } from '../../config/systemd.ts';
+import { installedUnitOf, unitOf } from '../../config/systemd.ts';
 import type { Destination, Promotion } from '../../init/facts.ts';
 import type { Kit } from '../../init/kit-files.ts';
-import { KIT_CONFIG, kitFolderOf } from '../../init/kit-plan.ts';
+import { KIT_CONFIG } from '../../init/kit-plan.ts';
 import { modeOf } from '../modes.ts';
 import { item, type Line } from '../terminal/print.ts';
 
@@ -39,9 +39,10 @@ export function startSteps(
   const condition = findings.some(({ code }) => code === 'SEAT_PROMOTED')
     ? ", but only if the manager named above does not control the primary's members"
     : '';
+  const unit = installedUnitOf(out);
   const start = [
     `Start etcd-syncer${condition}:`,
-    isServiceConfig(out) ? '  systemctl enable --now etcd-syncer' : command('run'),
+    unit ? `  systemctl enable --now ${unit}` : command('run'),
   ];
   if (errors.length === 0) return [start];
   if (errors.some(({ code }) => code === 'SOURCE_CLUSTER_MISMATCH'))
@@ -79,16 +80,16 @@ export function failbackStep({ primary }: Promotion, out: string): Step {
   ];
 }
 
-export function kitStep({ folder, isBoundToHost }: Kit): Step {
-  const isPackaged = folder === kitFolderOf(PACKAGED_CONFIG);
-  const config = shellQuote(join(isPackaged ? folder : basename(folder), KIT_CONFIG));
+export function kitStep({ folder, isBoundToHost }: Kit, out: string): Step {
+  const unit = unitOf(out, 'etcd-syncer-kit');
+  const config = shellQuote(join(unit ? folder : basename(folder), KIT_CONFIG));
   const caveat = isBoundToHost
     ? ' There, replace its *-peer.crt and *-peer.key with a peer certificate that is valid for that host.'
     : '';
   return [
     `Copy the emergency kit to a host at each site, and test it there.${caveat}`,
-    `  scp -rp ${shellQuote(folder)} HOST:${isPackaged ? `${dirname(folder)}/` : ''}`,
+    `  scp -rp ${shellQuote(folder)} HOST:${unit ? `${dirname(folder)}/` : ''}`,
     `  ssh HOST etcd-syncer status --config=${config}`,
-    ...(isPackaged ? ['  ssh HOST systemctl enable --now etcd-syncer-kit.timer'] : []),
+    ...(unit ? [`  ssh HOST systemctl enable --now ${unit}.timer`] : []),
   ];
 }

@@ -5,7 +5,7 @@ import { printable } from '../../base/util/printable.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
 import { refuseUnsafeOptions } from '../../config/applicability.ts';
 import type { Context } from '../../config/context.ts';
-import { loadConfig, type LoadedConfig, loadSettings } from '../../config/load.ts';
+import { type LoadedConfig, loadConfig, loadSettings } from '../../config/load.ts';
 import { type Config, environmentName } from '../../config/options.ts';
 import { completeCommands } from '../../config/suggestions.ts';
 import { PACKAGED_CONFIG } from '../../config/systemd.ts';
@@ -16,6 +16,7 @@ import { type Facts, isPair } from '../../init/facts.ts';
 import { inboundRules, outboundRules } from '../../init/firewall.ts';
 import { otherInstanceSteps } from '../../init/ha.ts';
 import type { Outcome } from '../../init/init.ts';
+import { fileForName } from '../../init/naming.ts';
 import { peerUrlsOf } from '../../init/plan.ts';
 import type { InitFlags } from '../../init/request.ts';
 import { isFault, isShownByInit } from '../../init/shown-findings.ts';
@@ -38,7 +39,7 @@ import {
 } from './init-certificates.ts';
 import { gatewaySteps, loginSteps, renewalSteps } from './init-gateway.ts';
 import { withAnswers } from './init-questions.ts';
-import { failbackStep, kitStep, LAST_STEP, numbered, startSteps, type Step } from './init-steps.ts';
+import { failbackStep, kitStep, LAST_STEP, numbered, type Step, startSteps } from './init-steps.ts';
 import { printFinding, runChecks } from './preflight.ts';
 
 /** After a promotion, the service neither adopts nor joins, and the failback removes the old learner. */
@@ -95,9 +96,10 @@ export function initCommand(parent: Command): void {
       // A configuration file is the output here, and is never read.
       const { out: outFlag, config: configFlag, renew, verbose: _, ...given } = options;
       const { [environmentName('config')]: configVariable, ...environment } = process.env;
-      const found = renew === true ? findConfigFile(environment, PACKAGED_CONFIG) : undefined;
-      const out =
-        outFlag ?? parsePath(String(configFlag ?? (configVariable || found || LOCAL_CONFIG)));
+      const defaultFile = (): string =>
+        fileForName(given.name || environment[environmentName('name')], environment) ??
+        ((renew === true && findConfigFile(environment, PACKAGED_CONFIG)) || LOCAL_CONFIG);
+      const out = outFlag ?? parsePath(String(configFlag ?? (configVariable || defaultFile())));
       preferPlainLog({});
       if (renew === true) return await renewAndReport(out, given);
       const logger = stderrLogger({ ...loadConfig(given, environment), logLevel: 'error' });
@@ -224,11 +226,11 @@ function laterSteps(
 ): Step[] {
   if (kit === undefined) return [LAST_ARCHIVE_STEP];
   const instances = otherInstanceSteps(config);
-  if (gateway === undefined) return [instances, kitStep(kit), ...migrationSteps(config, out)];
+  if (gateway === undefined) return [instances, kitStep(kit, out), ...migrationSteps(config, out)];
   if (facts.dest?.promotion === undefined)
-    return [instances, ...gatewaySteps(gateway, config), kitStep(kit), LAST_STEP];
+    return [instances, ...gatewaySteps(gateway, config), kitStep(kit, out), LAST_STEP];
   const login = gateway.kind === 'written' ? loginSteps(gateway, config) : [];
-  return [failbackStep(facts.dest.promotion, out), instances, ...login, kitStep(kit)];
+  return [failbackStep(facts.dest.promotion, out), instances, ...login, kitStep(kit, out)];
 }
 
 function report(lines: readonly Line[]): void {

@@ -1,0 +1,82 @@
+import { readdirSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { errorText, SyncerError, systemCode } from '../base/errors/errors.ts';
+import { readAtMost } from '../base/util/read-at-most.ts';
+import { loadConfig } from '../config/load.ts';
+import { configFolders } from '../config/names.ts';
+import type { Config } from '../config/options.ts';
+import { isGatewayFile } from '../config/systemd.ts';
+import { portOf } from '../config/virtual-urls.ts';
+import { gatewayFileOf } from './gateway-plan.ts';
+import { isUntouchedSample } from './new-files.ts';
+
+/* What the host's other configurations have reserved, whether or not they are running. */
+
+/** Tells a configuration from the other YAML files that a folder may have. */
+const SOURCE_KEY = /^source-(client-)?endpoints\s*:/m;
+const MAX_BYTES = 1024 * 1024;
+
+export interface Neighbors {
+  readonly files: readonly { readonly path: string; readonly config: Config }[];
+  /** A sentence for each file or folder that could not be read. */
+  readonly warnings: readonly string[];
+}
+
+/** Reads the configuration folders, and the folder of `out`. */
+export function readNeighbors(out: string, environment: NodeJS.ProcessEnv): Neighbors {
+  const warnings: string[] = [];
+  const attempt = <T>(path: string, read: () => T[]): T[] => {
+    try {
+      return read();
+    } catch (error) {
+      if (systemCode(error) !== 'ENOENT')
+        warnings.push(
+          `Warning: could not read ${path}, so check that it has other ports and another data directory than this configuration (${errorText(error)}).`,
+        );
+      return [];
+    }
+  };
+  const files = [...new Set([...configFolders(environment), dirname(out)])]
+    .flatMap(folder => attempt(folder, () => readdirSync(folder).map(name => join(folder, name))))
+    .filter(path => /\.ya?ml$/.test(path) && path !== out && path !== gatewayFileOf(out))
+    .flatMap(path =>
+      attempt(path, () =>
+        SOURCE_KEY.test(readAtMost(path, MAX_BYTES).toString()) && !isUntouchedSample(path)
+          ? [{ path, config: loadConfig({ config: path }, {}) }]
+          : [],
+      ),
+    );
+  return { files, warnings };
+}
+
+/** Ignores the addresses, since one may be a wildcard, or move to this host. */
+export function reservedPorts({ files }: Neighbors): number[] {
+  return files.flatMap(({ path, config }) => {
+    const ofGateway = [config.listenAddr, config.metricsAddr ?? []].flat();
+    if (isGatewayFile(path)) return ofGateway.map(portOf);
+    // Forwarded writes arrive at the virtual members' ports.
+    const { listenPeerUrls, standbyListenPeerUrls, switchoverListenPeerUrls } = config;
+    const peers = [...listenPeerUrls, ...standbyListenPeerUrls, ...switchoverListenPeerUrls];
+    return [config.httpListen, ...(config.source === 'raft' ? peers : [])].map(portOf);
+  });
+}
+
+/** Files with the same name may share both: they are instances of one pair, or one replaces the other. */
+export function refuseShared(
+  own: Pick<Config, 'name' | 'dataDir' | 'archive' | 'archiveEndpoint'>,
+  { files }: Neighbors,
+): void {
+  const archiveOf = ({ archive, archiveEndpoint }: typeof own): string =>
+    `${archiveEndpoint} ${archive?.replace(/\/+$/, '')}`;
+  for (const { path, config } of files) {
+    if (config.name === own.name || isGatewayFile(path)) continue;
+    const refuse = (flag: string, value: string): never => {
+      const text = `${value} is already the ${flag} of ${path}, and two configurations cannot share it: set another --${flag}, or remove that file if it is no longer used`;
+      throw new SyncerError('CONFIG_INVALID', text, { option: flag });
+    };
+    if (resolve(config.dataDir.path) === resolve(own.dataDir.path))
+      refuse('data-dir', own.dataDir.path);
+    if (own.archive !== undefined && archiveOf(config) === archiveOf(own))
+      refuse('archive', own.archive);
+  }
+}
