@@ -5,6 +5,7 @@ import { findAmbiguity } from './ambiguity.ts';
 import { ARCHIVED_HISTORY_RETENTION } from './archive-rules.ts';
 import { type RawSetting, readConfigFile, type Setting } from './config-file.ts';
 import { locatePath } from './file-paths.ts';
+import { SEARCH_ROOT_VARIABLE } from './names.ts';
 import type { Option } from './option.ts';
 import type { LearnerConfig } from './options/learner.ts';
 import type { ReplicaModeConfig } from './options/replica.ts';
@@ -38,9 +39,6 @@ const PAIR_OPTIONS: readonly OptionName[] = ['config', 'dataDir', 'httpUrl', 'ht
 export const DEFAULT_VARIABLES: Readonly<Partial<Record<OptionName, string>>> = {
   afterPromote: 'ETCD_SYNCER_AFTER_PROMOTE_DEFAULT',
 };
-
-/** Limits a command's search for its pair to one folder. It is no option, since the search finds those. */
-export const SEARCH_ROOT_VARIABLE = 'ETCD_SYNCER_SEARCH_ROOT';
 
 /**
  * etcdctl's variables, by the option that means the same for the source. The service never reads them,
@@ -102,10 +100,10 @@ export function loadSettings(flags: GivenFlags, environment: NodeJS.ProcessEnv):
     return { ...given, name, option, given: given.value, value: parse(option, given) };
   };
   const settings = (Object.keys(OPTIONS) as OptionName[]).map(settingOf);
-  return { config: toConfig(settings), settings };
+  return { config: toConfig(settings, file), settings };
 }
 
-function toConfig(settings: readonly Setting[]): Config {
+function toConfig(settings: readonly Setting[], file: ReadonlyMap<string, RawSetting>): Config {
   const entries = settings.map(({ name, value }) => [name, value]);
   const forwardsAfterSwitchover = settings.some(
     ({ name, value, origin }) => name === 'forwardWrites' && (value || origin === 'default'),
@@ -114,7 +112,7 @@ function toConfig(settings: readonly Setting[]): Config {
     ...Object.fromEntries(entries),
     forwardsAfterSwitchover,
   } as Config);
-  const serviceFlags = serviceFlagsOf(given, settings);
+  const serviceFlags = serviceFlagsOf(given, settings, file);
   // After a promotion, the service keeps running to archive the promoted cluster.
   const afterPromote = given.afterPromote || given.archive !== undefined;
   const values = { ...given, ...deriveVirtualUrls(given), serviceFlags, afterPromote };

@@ -1,6 +1,6 @@
 import { isAbsolute, resolve } from 'node:path';
 import { stringify } from 'yaml';
-import { DERIVED_FILE_COMMENTS, type Setting } from './config-file.ts';
+import { DERIVED_FILE_COMMENTS, type RawSetting, type Setting } from './config-file.ts';
 import { isPath, withoutSecret } from './option.ts';
 import type { Config, OptionName } from './options.ts';
 
@@ -42,10 +42,13 @@ export function usesStoredOptions({
 export function serviceFlagsOf(
   config: Pick<Config, 'config' | 'dataDir'>,
   settings: readonly Setting[],
+  file: ReadonlyMap<string, RawSetting>,
 ): Config['serviceFlags'] {
   const dataDir = config.dataDir.path;
+  // A flag may repeat the file, as --name and a unit's --data-dir do.
   const isInFile = ({ option, origin, given }: Setting): boolean =>
-    origin === 'file' && (!isPath(option, given) || isAbsolute(String(given)));
+    (origin === 'file' || given === file.get(option.flag)?.value) &&
+    (!isPath(option, given) || isAbsolute(String(given)));
   const isCovered = (setting: Setting): boolean =>
     setting.origin === 'default' ||
     isInFile(setting) ||

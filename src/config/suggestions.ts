@@ -1,6 +1,7 @@
 import { resolve } from 'node:path';
 import { shellQuote } from '../base/util/shell-quote.ts';
 import type { GivenFlags } from './load.ts';
+import { type FileRole, nameOfFile } from './names.ts';
 import { type Command, isPath, withoutSecret } from './option.ts';
 import { PROMOTION_OPTIONS } from './options/promotion.ts';
 import { OPTIONS, type OptionName } from './options.ts';
@@ -41,7 +42,10 @@ export const OPTIONS_OF_COMMAND: Readonly<Record<string, Command>> = {
 };
 
 const OWN_COMMAND = /`etcd-syncer ([^`\n]+)`/g;
-const IS_COMPLETE = / --(help|config|data-dir|http-url)\b/;
+const IS_COMPLETE = / --(help|config|data-dir|http-url|name|all)(?![\w-])/;
+
+/** Beside any of these flags, --name selects no file. */
+export const OTHER_TARGET = /^--(config|data-dir|.*endpoints|.*-peers|http-url|archive)$/;
 
 /**
  * Adds `flags` to each suggested command that uses them, and leaves out any password.
@@ -64,7 +68,8 @@ export function completeCommands(
       : [...flagsFor(command, flags, shellQuote), ...(readsHistory ? inputFlags : [])];
     // These are other inputs, which it conflicts with.
     if (present.has('--from-cluster')) present.add('--from-wal').add('--snapshot');
-    return `\`etcd-syncer ${[line, ...added.filter(flag => !present.has(flagName(flag)))].join(' ')}\``;
+    const missing = added.filter(flag => !present.has(flagName(flag)));
+    return `\`etcd-syncer ${[line, ...preferName(line.split(' '), missing, flags)].join(' ')}\``;
   });
 }
 
@@ -72,7 +77,20 @@ export function completeCommands(
 export function completeArguments(args: readonly string[], flags: GivenFlags): readonly string[] {
   const command = commandOf(args);
   const added = command ? flagsFor(command, flags, text => text) : [];
-  return [...args, ...added.filter(flag => !args.map(flagName).includes(flagName(flag)))];
+  const missing = added.filter(flag => !args.map(flagName).includes(flagName(flag)));
+  return [...args, ...preferName(args, missing, flags)];
+}
+
+/** Replaces the added --config with --name, if that selects the same file for this command line. */
+function preferName(args: readonly string[], added: string[], flags: GivenFlags): string[] {
+  const targets = [...args, ...added].map(flagName).filter(flag => OTHER_TARGET.test(flag));
+  if (targets.join() !== '--config' || args.map(flagName).includes('--config')) return added;
+  const isForGateway = args[0] === 'gateway' || args.includes('--gateway');
+  const roles: FileRole[] = isForGateway ? ['gateway', 'service'] : ['service', 'kit'];
+  const name = nameOfFile(String(flags.config), roles, process.env);
+  if (name === undefined || (flags.name ?? name) !== name) return added;
+  const others = added.filter(flag => !['--config', '--name'].includes(flagName(flag)));
+  return [`--name=${name}`, ...others];
 }
 
 function commandOf([first = '', second]: readonly string[]): Command | undefined {

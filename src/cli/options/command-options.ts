@@ -1,4 +1,3 @@
-import { resolve } from 'node:path';
 import {
   type Command as Commander,
   Option as CommanderOption,
@@ -19,9 +18,9 @@ import {
   optionsByHeading,
 } from '../../config/options.ts';
 import { completeCommands } from '../../config/suggestions.ts';
-import { PACKAGED_CONFIG } from '../../config/systemd.ts';
-import { fileAt, LOCAL_CONFIG } from '../pair/find/candidates.ts';
-import { findOptions } from '../pair/find/find-options.ts';
+import { DataDir } from '../../storage/data-dir/data-dir.ts';
+import { fileAt } from '../pair/find/candidates.ts';
+import { findOptions, type Search } from '../pair/find/find-options.ts';
 import { requireOwnDirectory } from '../pair/own-directory.ts';
 import { stderrLogger } from '../terminal/command-io.ts';
 import { completeCommandsWith } from '../terminal/runnable.ts';
@@ -103,6 +102,7 @@ function addFoundOptions(commander: Commander): void {
     environment: process.env,
     effect: effectOf(commander),
     isPairOptional: commander.options.some(({ long }) => long === '--from-cluster'),
+    gatewayFile: gatewayFileOf(commander),
     tell: text => {
       for (const line of text.split('\n'))
         commander.configureOutput().writeErr?.(`${printable(line)}\n`);
@@ -111,8 +111,16 @@ function addFoundOptions(commander: Commander): void {
   for (const [name, value] of Object.entries(found)) commander.setOptionValue(name, value);
   // A message may say to stop the service first, after which it would no longer be found.
   // `run` finds no file by itself.
-  const file = [resolve(LOCAL_CONFIG), PACKAGED_CONFIG].find(path => path === found.config);
-  const given = { ...flags, dataDir: flags.dataDir ?? found.dataDir, config: flags.config ?? file };
+  const dataDir: string | undefined = flags.dataDir ?? found.dataDir;
+  const searched = dataDir ?? process.env[environmentName(OPTIONS.dataDir.flag)];
+  const isStored = searched && found.config === new DataDir(searched).options.path;
+  const given = {
+    ...flags,
+    // What the name has selected takes its place, until a suggestion turns that into a name again.
+    ...(found.name !== undefined && { name: undefined }),
+    dataDir,
+    config: flags.config ?? (isStored ? undefined : found.config),
+  };
   completeCommandsWith(text => {
     // The other commands are for the service's host, which has other files.
     if (isKitFile(given.config))
@@ -121,6 +129,11 @@ function addFoundOptions(commander: Commander): void {
     const endpoints: unknown = flags.endpoints ?? commander.getOptionValue('endpoints');
     return completeCommands(text, given, inputFlagsOf({ ...flags, endpoints }));
   });
+}
+
+function gatewayFileOf(commander: Commander): Search['gatewayFile'] {
+  if (commander.name() === 'gateway' || commander.opts().gateway === true) return 'first';
+  return ['status', 'config'].includes(commander.name()) ? 'last' : undefined;
 }
 
 /** These use nothing of a pair's data directory. */

@@ -32,7 +32,7 @@ function newHost() {
     folder[Symbol.dispose]();
   });
   const told: string[] = [];
-  const packagedConfig = folder.path('packaged.yaml');
+  const packagedConfig = folder.path('config.yaml');
   const environment = servicesUnder(folder.dir);
   const find = (
     flags: Search['flags'] = {},
@@ -47,7 +47,7 @@ function newHost() {
       packagedConfig,
       tell: text => told.push(text),
     });
-  /** The service does not share the command's environment. */
+  /** The service does not share the command's environment, unless its path is too long for a socket. */
   const start = async (name: string, pair = 'a', flags: GivenFlags = {}) => {
     const clusters = { sourceEndpoints: [`${pair}1:2379`], destEndpoints: [`${pair}2:2379`] };
     const loaded = loadSettings({ dataDir: folder.path(name), ...clusters, ...flags }, {});
@@ -55,7 +55,7 @@ function newHost() {
     const held = [
       await dataDir.lock(),
       await openAdminSocket({ dataDir, listen: '', logger, handler: () => undefined }),
-      await announceService(loaded, NO_LOCAL_SERVICES, logger),
+      await announceService(loaded, name.length > 99 ? environment : NO_LOCAL_SERVICES, logger),
     ];
     const stop = async (): Promise<void> => {
       for (const each of held.splice(0).reverse()) await each[Symbol.asyncDispose]();
@@ -171,7 +171,7 @@ test.each([
     );
 });
 
-test.each(['etcd-syncer.yaml', 'packaged.yaml'])(
+test.each(['etcd-syncer.yaml', 'config.yaml'])(
   '%s counts beside a service only if it is for another pair',
   async file => {
     const { find, start, write, told } = newHost();
@@ -214,14 +214,14 @@ test('the search ends at a link whose text leads back to itself', () => {
 
 test("the packages' example is no target for a command that needs no pair", () => {
   const { find } = newHost();
-  writeFileSync('packaged.yaml', EXAMPLE.replace('/var/lib/etcd-syncer', 'unused'));
+  writeFileSync('config.yaml', EXAMPLE.replace('/var/lib/etcd-syncer', 'unused'));
   expect(find()).toHaveProperty('config');
   expect(find({}, 'changes', true)).toEqual({});
 });
 
 test("the packages' unedited example is not a pair", async () => {
   const { find, start } = newHost();
-  writeFileSync('packaged.yaml', EXAMPLE.replace('/var/lib/etcd-syncer', 'unused'));
+  writeFileSync('config.yaml', EXAMPLE.replace('/var/lib/etcd-syncer', 'unused'));
   const { dataDir } = await start('one');
   expect(find()).toMatchObject({ dataDir });
   mkdirSync('unused');
@@ -236,7 +236,7 @@ asRoot(
     chownSync(dataDir, OTHER_USER, OTHER_USER);
     expect(find()).toEqual({ dataDir });
     symlinkSync('private', 'state');
-    const config = write('packaged.yaml', 'state');
+    const config = write('config.yaml', 'state');
     expect([find(), find({ dataDir }), find({ dataDir: 'other' })]).toEqual([
       { config },
       { config },
@@ -285,10 +285,10 @@ test.each([
 
 test("a renewal gets the working directory's file or the packaged one, never stored options", async () => {
   const { start, write, folder } = newHost();
-  const find = () => findConfigFile(servicesUnder(folder.dir), folder.path('packaged.yaml'));
+  const find = () => findConfigFile(servicesUnder(folder.dir), folder.path('config.yaml'));
   const { dataDir } = await start('one');
   expect(find()).toBeUndefined();
-  for (const name of ['packaged.yaml', 'etcd-syncer.yaml']) {
+  for (const name of ['config.yaml', 'etcd-syncer.yaml']) {
     const file = write(name, dataDir);
     expect(find()).toBe(file);
   }

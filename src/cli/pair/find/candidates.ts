@@ -1,12 +1,13 @@
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { basename, join, resolve, sep } from 'node:path';
 import { SyncerError } from '../../../base/errors/errors.ts';
-import { loadConfig, SEARCH_ROOT_VARIABLE } from '../../../config/load.ts';
+import { loadConfig } from '../../../config/load.ts';
+import { listNamedFiles, SEARCH_ROOT_VARIABLE } from '../../../config/names.ts';
 import { type Config, OPTIONS } from '../../../config/options.ts';
 import { ADMIN_SOCKET, DataDir } from '../../../storage/data-dir/data-dir.ts';
 import { describeClusters } from '../describe.ts';
 import { isOwned, isTrustedFile, realPathOf, unlessAbsent } from './access.ts';
-import { type Candidate, covers } from './choose.ts';
+import { type Candidate, choose, covers, isInitNamed } from './choose.ts';
 import { lockedFoldersWith } from './listening-sockets.ts';
 import { listServices } from './service-list.ts';
 
@@ -20,7 +21,7 @@ const MAX_FILE_BYTES = 1024 * 1024;
 const EXAMPLE_CLUSTERS =
   'https://10.0.0.1:2379,https://10.0.0.2:2379,https://10.0.0.3:2379 and https://10.1.0.1:2379';
 
-/** Returns the running services, then the working directory's data and file, then the packaged file. */
+/** Returns the running services, then the working directory's data and file, then `hostFiles`. */
 export function findCandidates(
   environment: NodeJS.ProcessEnv,
   packagedConfig: string,
@@ -28,7 +29,10 @@ export function findCandidates(
   const isInScope = searchScope(environment);
   const existing = (...paths: string[]): string[] => paths.filter(existsSync).filter(isInScope);
 
-  const files = existing(resolve(LOCAL_CONFIG), packagedConfig).map(fileAt);
+  const files = [
+    ...existing(resolve(LOCAL_CONFIG)).map(fileAt),
+    ...hostFiles(environment, packagedConfig).filter(({ name, path }) => name || isInScope(path)),
+  ];
   const running = [...lockedFoldersWith(ADMIN_SOCKET), ...listServices(environment)].map(
     realPathOf,
   );
@@ -45,6 +49,12 @@ export function findCandidates(
   return all.length === 1 ? all : all.filter(candidate => !isUnusedExample(candidate));
 }
 
+/** Returns the packaged file, then those of the named configurations. */
+export function hostFiles(environment: NodeJS.ProcessEnv, packagedConfig: string): Candidate[] {
+  const named = listNamedFiles(environment).map(({ name, path }) => ({ ...fileAt(path), name }));
+  return [...[packagedConfig].filter(existsSync).map(fileAt), ...named];
+}
+
 /** Returns the test for the paths that a search may find. */
 export function searchScope(environment: NodeJS.ProcessEnv): (path: string) => boolean {
   const root = join(realPathOf(environment[SEARCH_ROOT_VARIABLE] || sep), sep);
@@ -56,7 +66,9 @@ export function findConfigFile(
   environment: NodeJS.ProcessEnv,
   packagedConfig: string,
 ): string | undefined {
-  return findCandidates(environment, packagedConfig).find(({ kind }) => kind === 'file')?.path;
+  const files = findCandidates(environment, packagedConfig).filter(({ kind }) => kind === 'file');
+  const unnamed = files.find(({ name }) => name === undefined);
+  return (files.some(isInitNamed) ? choose(files, false).chosen : unnamed)?.path;
 }
 
 export function fileAt(path: string): Candidate {
@@ -75,7 +87,9 @@ function directoryAt(
   const options = peekAt(new DataDir(path).options.path);
   const found = { kind, path, dataDir, isTrusted: isOwned(path) && isOwned(dataDir), options };
   const file = files.find(each => each.isTrusted && covers(each, found));
-  return file ? { ...found, isTrusted: true, options: options ?? file.options } : found;
+  if (file === undefined) return found;
+  const name = file.dataDir === dataDir ? file.name : undefined;
+  return { ...found, name, isTrusted: true, options: options ?? file.options };
 }
 
 export function isUnusedExample({ options }: Candidate): boolean {

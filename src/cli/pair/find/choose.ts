@@ -12,6 +12,8 @@ export interface Candidate {
   readonly kind: 'service' | 'folder' | 'file';
   /** The file, or else the data directory. */
   readonly path: string;
+  /** Set for the file NAME.yaml of a named configuration, and for its data directory. */
+  readonly name?: string | undefined;
   /** Without symbolic links; undefined for a file that cannot be read. */
   readonly dataDir: string | undefined;
   /** False if a user other than the caller or root controls it. */
@@ -27,14 +29,13 @@ export interface Choice {
 
 /**
  * Throws CONFIG_INVALID if the candidates disagree. A command that only reads gets the first with a
- * warning instead, unless several services are running and none has the working directory's data.
+ * warning instead, unless one was set up with a name, or several services are running and none has
+ * the working directory's data.
  *
  * @param candidates in order of preference, with the services first
  */
 export function choose(candidates: readonly Candidate[], isReadOnly: boolean): Choice {
-  const distinct: Candidate[] = [];
-  for (const candidate of candidates)
-    if (!distinct.some(earlier => covers(earlier, candidate))) distinct.push(candidate);
+  const distinct = withoutCovered(candidates);
   const usable = candidates.filter(isUsable);
   const preferred = usable.some(each => each.isTrusted)
     ? usable.filter(each => each.isTrusted)
@@ -52,15 +53,30 @@ export function choose(candidates: readonly Candidate[], isReadOnly: boolean): C
   const list = distinct
     .map(each => `\n  ${flagOf(each)}  # ${describe(each)}${noteOn(each)}`)
     .join('');
-  if (isReadOnly && (local !== undefined || services.length <= 1)) {
-    const warning = chosen && `using ${flagOf(chosen)}, but this command could mean:${list}`;
+  if (isReadOnly && !distinct.some(isInitNamed) && (local !== undefined || services.length <= 1)) {
+    const warning =
+      chosen &&
+      `using ${flagOf(chosen)}, but this command could mean these, which \`etcd-syncer status --all\` shows:${list}`;
     return { chosen, ...(warning && { warning }) };
   }
   const text =
     distinct.length === 1
       ? 'the only pair on this host is not used by default. If you mean it, add this flag'
-      : `this command could mean ${distinct.length} pairs or instances on this host. Add one of these flags`;
+      : `this command could mean ${distinct.length} pairs or instances on this host${isReadOnly ? ', which `etcd-syncer status --all` shows' : ''}. Add one of these flags`;
   throw new SyncerError('CONFIG_INVALID', `${text}:${list}`);
+}
+
+/** Returns one candidate for each pair or instance. */
+export function withoutCovered(candidates: readonly Candidate[]): Candidate[] {
+  const distinct: Candidate[] = [];
+  for (const candidate of candidates)
+    if (!distinct.some(earlier => covers(earlier, candidate))) distinct.push(candidate);
+  return distinct;
+}
+
+/** True if the file also states its name, unlike one that merely lies in a configuration folder. */
+export function isInitNamed({ name, options }: Candidate): boolean {
+  return name !== undefined && name === options?.name;
 }
 
 /** Another user's service is reached through its socket, which needs none of its files. */
@@ -70,6 +86,7 @@ function isUsable({ kind, isTrusted, options }: Candidate): boolean {
 
 /** True if a command that uses `first` also does what a user of `other` expects. */
 export function covers(first: Candidate, other: Candidate): boolean {
+  if (isInitNamed(first) && isInitNamed(other) && first.name !== other.name) return false;
   const [a, b] = [first.options, other.options];
   const relation = a && b ? compare(a, b) : 'unknown';
   // The operator may swap the endpoints in the file after a failback, or edit them before a restart.
@@ -77,7 +94,7 @@ export function covers(first: Candidate, other: Candidate): boolean {
     return relation !== 'different' || (first.kind === 'service' && sharesCluster(a, b));
   // Of two stopped directories, either may be outdated. Any user can claim a pair's endpoints.
   const isInCharge = first.kind === 'service' && first.isTrusted && other.kind !== 'service';
-  return isInCharge && relation === 'same';
+  return isInCharge && relation === 'same' && (!isInitNamed(other) || a?.name === other.name);
 }
 
 export function compare(a: Config, b: Config): 'same' | 'reversed' | 'different' | 'unknown' {
@@ -106,7 +123,8 @@ export function describeUnused(candidate: Candidate): string {
   return `warning: using the default --data-dir and --http-listen. For the pair on this host (${describe(candidate)}), add ${flagOf(candidate)}`;
 }
 
-function flagOf({ kind, path }: Candidate): string {
+export function flagOf({ kind, name, path }: Candidate): string {
+  if (name !== undefined) return `--name=${name}`;
   return `--${kind === 'file' ? 'config' : 'data-dir'}=${shellQuote(path)}`;
 }
 

@@ -1,11 +1,21 @@
 import { errorText, SyncerError } from '../../../base/errors/errors.ts';
 import { type GivenFlags, loadConfig } from '../../../config/load.ts';
+import { closedFolders, type FileRole, listNamedFiles, ownNameOf } from '../../../config/names.ts';
 import { type Config, environmentName, OPTIONS, type OptionName } from '../../../config/options.ts';
+import { OTHER_TARGET } from '../../../config/suggestions.ts';
 import { PACKAGED_CONFIG } from '../../../config/systemd.ts';
 import { DataDir } from '../../../storage/data-dir/data-dir.ts';
 import { isTrustedFile, realPathOf } from './access.ts';
-import { fileAt, findCandidates, isUnusedExample } from './candidates.ts';
-import { type Candidate, choose, describeChoice, describeUnused } from './choose.ts';
+import { fileAt, findCandidates, hostFiles, isUnusedExample } from './candidates.ts';
+import {
+  type Candidate,
+  choose,
+  describeChoice,
+  describeUnused,
+  flagOf,
+  withoutCovered,
+} from './choose.ts';
+import { type NameSearch, refuseOtherTarget, selectByName } from './named.ts';
 
 /* Finds the options for a command whose flags and variables do not say which clusters are meant. */
 
@@ -18,11 +28,8 @@ const TARGET_OPTION =
 /** These name no target. They go with the default data directory and port, and no stored options. */
 const DEFAULTS_OPTION = /^(mode|source|http.*)$/;
 
-export interface Search {
+export interface Search extends NameSearch {
   readonly flags: Readonly<Record<string, unknown>>;
-  readonly environment: NodeJS.ProcessEnv;
-  /** What the command does to its pair. One that starts replication must name its data directory. */
-  readonly effect: 'reads' | 'changes' | 'starts';
   /** Receives warnings, and the name of a pair that is about to be changed. */
   readonly tell: (text: string) => void;
   /** True for a command that works without a pair, and so has no use for the packages' example. */
@@ -30,9 +37,22 @@ export interface Search {
   readonly packagedConfig?: string;
 }
 
+/** One row of `status --all`. */
+export interface HostConfiguration {
+  readonly name: string | undefined;
+  /** The flag that selects it in a printed command. */
+  readonly selector: string;
+  /** Which of its files this host has. Only a service's has a data directory of the pair. */
+  readonly role: FileRole;
+  /** Loads it. Undefined if another user can change it and it has no service to ask. */
+  readonly flags: GivenFlags | undefined;
+  /** Only for listing; undefined if they cannot be read. */
+  readonly options: Config | undefined;
+}
+
 /**
- * Returns the flags to add: the options that `run` stored in --data-dir or, without that flag, those
- * of the only pair on this host. Throws CONFIG_INVALID rather than guess between several.
+ * Returns the flags to add: the file that --name selects, the options that `run` stored in --data-dir,
+ * or those of the only pair on this host. Throws CONFIG_INVALID rather than guess between several.
  */
 export function findOptions(search: Search): GivenFlags {
   const { flags, environment, effect, tell, packagedConfig = PACKAGED_CONFIG } = search;
@@ -42,15 +62,28 @@ export function findOptions(search: Search): GivenFlags {
     ...Object.keys(flags).filter(name => flags[name] !== undefined),
     ...(Object.keys(OPTIONS) as OptionName[]).filter(variableOf),
   ];
+  const givenValue = (name: OptionName | 'endpoints'): string | undefined =>
+    flags[name]?.toString() ?? (name === 'endpoints' ? undefined : variableOf(name));
+  const name = givenValue('name');
+  if (name !== undefined && name !== OPTIONS.name.default) {
+    const flagOfOption = (each: string): string => `--${OPTIONS[each as OptionName]?.flag ?? each}`;
+    if (!given.map(flagOfOption).some(flag => OTHER_TARGET.test(flag))) {
+      const chosen = selectByName(name, search, () => findCandidates(environment, packagedConfig));
+      const found = flagsOf(chosen, hostFiles(environment, packagedConfig), search);
+      // The file may call its learner otherwise.
+      return { ...found, name: (chosen.options && ownNameOf(chosen.options)) ?? name };
+    }
+    refuseOtherTarget(name, search, givenValue);
+  }
   if (given.some(name => TARGET_OPTION.test(name))) return {};
   const usesDefaults = given.some(name => DEFAULTS_OPTION.test(name));
-  const named = (flags.dataDir as string | undefined) ?? variableOf('dataDir');
-  if (named !== undefined)
-    return usesDefaults ? {} : optionsFor(named, [fileAt(packagedConfig)], search);
+  const dataDir = givenValue('dataDir');
+  if (dataDir !== undefined)
+    return usesDefaults ? {} : optionsFor(dataDir, hostFiles(environment, packagedConfig), search);
   if (effect === 'starts' || (usesDefaults && effect === 'reads')) return {};
 
   const candidates = findCandidates(environment, packagedConfig).filter(
-    each => !(search.isPairOptional && isUnusedExample(each)),
+    each => !(search.isPairOptional && isUnusedExample(each)) && !(name && each.name),
   );
   for (const { kind, path, isTrusted, options } of candidates)
     if (kind === 'file' && isTrusted && options === undefined) checkFile(path, search);
@@ -62,10 +95,56 @@ export function findOptions(search: Search): GivenFlags {
   }
   if (warning !== undefined) tell(`warning: ${warning}`);
   if (effect === 'changes') tell(describeChoice(chosen));
-  const packaged = candidates.find(({ path }) => path === packagedConfig);
+  return flagsOf(chosen, candidates, search);
+}
+
+/**
+ * Returns every configuration on this host, running or not: the named ones, the packaged one, the
+ * working directory's, and services without a file. Those in a closed folder are unknown.
+ */
+export function listConfigurations(
+  search: Pick<Search, 'environment' | 'tell' | 'packagedConfig'>,
+): { readonly configurations: HostConfiguration[]; readonly closedFolders: string[] } {
+  const { environment, packagedConfig = PACKAGED_CONFIG } = search;
+  const candidates = findCandidates(environment, packagedConfig).filter(
+    each => !isUnusedExample(each),
+  );
+  const services = withoutCovered(candidates).map((each): HostConfiguration => {
+    const { name, kind, isTrusted, options } = each;
+    const isUsable = isTrusted || kind === 'service';
+    return {
+      name: name ?? (options && ownNameOf(options)),
+      selector: flagOf(each),
+      role: 'service',
+      flags: isUsable ? flagsOf(each, candidates, search) : undefined,
+      options,
+    };
+  });
+  const others = (['kit', 'gateway'] as const).flatMap(role =>
+    listNamedFiles(environment, [role])
+      .filter(({ name }) => !services.some(service => service.name === name))
+      .map(({ name, path }): HostConfiguration => {
+        const { isTrusted, options } = fileAt(path);
+        const flags = isTrusted ? { config: path } : undefined;
+        return { name, selector: `--name=${name}`, role, flags, options };
+      }),
+  );
+  const configurations = [...services, ...others].sort((a, b) =>
+    (a.name ?? '').localeCompare(b.name ?? '', 'en'),
+  );
+  return { configurations, closedFolders: closedFolders(environment) };
+}
+
+type Teller = Pick<Search, 'tell' | 'packagedConfig'>;
+
+function flagsOf(chosen: Candidate, candidates: readonly Candidate[], search: Teller): GivenFlags {
   if (chosen.kind === 'file') return { config: chosen.path };
-  // The unit's stored options name copies of the secret files, which only the service can read.
-  if (packaged && isFileOf(chosen.path, packaged)) return { config: packagedConfig };
+  // A unit's stored options name copies of the secret files, which only the service can read.
+  const { packagedConfig = PACKAGED_CONFIG } = search;
+  const file = candidates
+    .filter(({ name, path }) => (name ? name === chosen.name : path === packagedConfig))
+    .find(each => isFileOf(chosen.path, each));
+  if (file) return { config: file.path };
   return { dataDir: chosen.path, ...optionsFor(chosen.path, candidates, search) };
 }
 
@@ -86,7 +165,7 @@ function isAtDefaults({ kind, dataDir, options }: Candidate): boolean {
   return kind === 'service' && portOf(options?.httpListen) === portOf(OPTIONS.httpListen.default);
 }
 
-function optionsFor(dataDir: string, candidates: readonly Candidate[], search: Search): GivenFlags {
+function optionsFor(dataDir: string, candidates: readonly Candidate[], search: Teller): GivenFlags {
   const stored = new DataDir(dataDir).options.path;
   if (isTrustedFile(stored) && checkFile(stored, search)) return { config: stored };
   const file = candidates.find(candidate => isFileOf(dataDir, candidate));
@@ -98,7 +177,7 @@ function isFileOf(dir: string, { kind, isTrusted, dataDir }: Candidate): boolean
 }
 
 /** Returns false, with a warning, for a broken file. A failover through the admin socket needs none. */
-function checkFile(file: string, { tell }: Search): boolean {
+function checkFile(file: string, { tell }: Teller): boolean {
   try {
     loadConfig({ config: file }, {});
     return true;

@@ -1,12 +1,10 @@
-import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { LOCK_SOCKET } from '../../../storage/log/lock.ts';
 import { isMissing, unlessAbsent } from './access.ts';
 
-/** Num, RefCount, Protocol, Flags (listening), Type, St, Inode and Path. */
-const LISTENER = /^\S+ \S+ \S+ 00010000 \S+ \S+ +(\d+) (\/.*)$/gm;
-/** How `socketPath` shortens a long path. */
-const ALIAS = /^\/proc\/self\/fd\/(\d+)$/;
+/** The path after Flags (listening), Type, St and Inode, unless `socketPath` has shortened it. */
+const LISTENER = /(?<= 00010000 \S+ \S+ +\d+ )\/(?!proc\/self\/).*$/gm;
 
 /**
  * Returns the data directories of the running services, from Linux's table of the sockets in this
@@ -25,22 +23,6 @@ export function lockedFoldersWith(socketName: string): readonly string[] {
 }
 
 function foldersWith(socketName: string, table: string): readonly string[] {
-  return [...table.matchAll(LISTENER)].flatMap(([, inode = '', path = '']) => {
-    if (basename(path) !== socketName) return [];
-    const [, descriptor] = ALIAS.exec(dirname(path)) ?? [];
-    return descriptor === undefined ? dirname(path) : (resolveAlias(descriptor, inode) ?? []);
-  });
-}
-
-/** Returns the folder that the socket's owner has open as `descriptor`. */
-function resolveAlias(descriptor: string, inode: string): string | undefined {
-  for (const pid of readdirSync('/proc').filter(name => /^\d+$/.test(name))) {
-    const targetOf = (fd: string): string | undefined =>
-      unlessAbsent(() => readlinkSync(`/proc/${pid}/fd/${fd}`));
-    const folder = targetOf(descriptor);
-    if (!folder?.startsWith('/')) continue;
-    const open = unlessAbsent(() => readdirSync(`/proc/${pid}/fd`)) ?? [];
-    if (open.some(fd => targetOf(fd) === `socket:[${inode}]`)) return folder;
-  }
-  return undefined;
+  const paths = table.match(LISTENER) ?? [];
+  return paths.filter(path => basename(path) === socketName).map(dirname);
 }

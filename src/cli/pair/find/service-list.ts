@@ -12,7 +12,8 @@ import { isTrusted, unlessAbsent } from './access.ts';
 /*
  * The services that a user runs on this host. Each has a symbolic link to its data directory, named
  * after its process ID, in a folder that only that user can write. The folder depends on the login,
- * so this list only adds what listening-sockets.ts cannot see: other network namespaces.
+ * so this list only adds what listening-sockets.ts cannot see: other network namespaces, and paths
+ * that are too long for a socket.
  */
 
 /**
