@@ -12,6 +12,7 @@ import {
 import { ERROR_CODES } from '../src/base/errors/error-codes.ts';
 import { METRICS } from '../src/base/metric-names.ts';
 import { describeConfigurations } from '../src/base/model/configuration.ts';
+import { COMMON_FLAGS, describeOption, summaryOf } from '../src/cli/options/option-help.ts';
 import { describeNeed, type Option } from '../src/config/option.ts';
 import { environmentName, optionsByHeading } from '../src/config/options.ts';
 import { CHART_SCHEMA, withConfigSchema } from './chart-schema.ts';
@@ -77,7 +78,18 @@ function options(): string {
     ([heading, rows]) =>
       `## ${heading}\n\n| Flag | Environment | Default | Commands | Applies to | Meaning |\n|---|---|---|---|---|---|\n${rows.join('\n')}\n`,
   );
-  return `# Options\n\nGenerated from \`src/config/options.ts\`. "Applies to" names the [configurations](../limits.md#configurations). \`preflight\`, \`config\`, \`resync\` and \`lift\` take the options of \`run\`, and \`log-level\` takes those of \`status\`.\n\n${OPTION_RULES}\n${tables.join('\n')}`;
+  return `# Options\n\nGenerated from \`src/config/options.ts\`. "Applies to" names the [configurations](../limits.md#configurations). \`preflight\`, \`config\`, \`resync\` and \`lift\` take the options of \`run\`, and \`log-level\` takes those of \`status\`.\n\n${everydayOptions()}\n${OPTION_RULES}\n${tables.join('\n')}`;
+}
+
+/** Those that `run --help` shows. */
+function everydayOptions(): string {
+  const flags = `config data-dir ${COMMON_FLAGS.run}`.split(' ');
+  const rows = optionsByHeading()
+    .map(([, option]) => option)
+    .filter(({ flag }) => flags.includes(flag))
+    .sort((a, b) => flags.indexOf(a.flag) - flags.indexOf(b.flag))
+    .map(option => `| \`--${option.flag}\` | ${describeOption(option, summaryOf(option))} |\n`);
+  return `## Everyday options\n\nMost services need only some of these, and \`etcd-syncer init\` writes them for you.\n\n| Flag | Meaning |\n|---|---|\n${rows.join('')}`;
 }
 
 function optionRow(option: Option): string {

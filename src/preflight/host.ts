@@ -4,9 +4,8 @@ import { dirname, join, resolve } from 'node:path';
 import { errorText, SyncerError, systemCode, toSyncerError } from '../base/errors/errors.ts';
 import {
   collectFindings,
-  failed,
   type Finding,
-  notice,
+  failed,
   ok,
   skipped,
   unknown,
@@ -20,9 +19,9 @@ import { diskSpaceShortage, freeBytes } from '../base/util/files.ts';
 import { percentilesOf } from '../base/util/percentiles.ts';
 import { formatBytes, formatCountOf } from '../base/util/units.ts';
 import { isArchiveOnly } from '../config/configuration.ts';
-import type { Config } from '../config/options.ts';
 import type { HttpConfig } from '../config/options/http.ts';
 import type { ProgramConfig } from '../config/options/program.ts';
+import type { Config } from '../config/options.ts';
 import { describeDamage, findDamage, partsOf } from '../history/replay/verify.ts';
 import { listTimelines } from '../history/store/layout.ts';
 import { HttpServer } from '../server/http/server.ts';
@@ -50,7 +49,7 @@ export function checkRemoteAdmin({
 }: HttpConfig): readonly Finding[] {
   if (httpTokenFile !== undefined || httpClientCaFile !== undefined) return [];
   const text = 'without --http-token-file, `promote` works only on this host';
-  return [notice('operators', 'HTTP_FORBIDDEN', text)];
+  return [{ check: 'operators', state: 'notice', text }];
 }
 
 /**

@@ -95,7 +95,11 @@ export function findOldSourceProblem(
         };
   }
   if (state === 'unreachable' || state === 'replaced') {
-    const text = `the old primary ${OLD_SOURCE_STATES[state]}, and ${state === 'replaced' ? 'that one ' : ''}may be taking writes`;
+    const risk =
+      state === 'replaced'
+        ? ', and that one may be taking writes'
+        : ': if it is only cut off, it still accepts writes';
+    const text = `the old primary ${OLD_SOURCE_STATES[state]}${risk}`;
     return { state: 'warning', text, code: 'OLD_SOURCE_WRITABLE' };
   }
   if (state !== 'unknown' && save_error === undefined) return undefined;

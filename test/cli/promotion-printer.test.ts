@@ -26,6 +26,7 @@ const STEPS: readonly Partial<PromotionStatus>[] = [
 function render(
   isTTY: boolean,
   warnings: PromotionStatus['warnings'] = [],
+  source_answers = true,
 ): { readonly text: string; readonly lines: readonly string[] } {
   const screen = {
     isTTY,
@@ -38,7 +39,10 @@ function render(
   const info = ({ step }: { step: string }): number => lines.push(step);
   using steps = new PromotionPrinter(screen, { logger: { info } as unknown as Logger });
   for (const [i, status] of STEPS.entries())
-    steps.show({ warnings, destination: 'b', ...status } as PromotionStatus, i * 1_000);
+    steps.show(
+      { warnings, source_answers, destination: 'b', ...status } as PromotionStatus,
+      i * 1_000,
+    );
   return { text: screen.text.replaceAll('\u001b[K', ''), lines };
 }
 
@@ -53,6 +57,10 @@ test('a terminal shows each finished step and when clients can switch', () => {
   ]);
   expect(text).toContain('raising the revision: 5,000 of 10,000, 2 s left');
   expect(lines).toEqual([]);
+});
+
+test('a query that the primary did not answer gets no check mark', () => {
+  expect(render(true, [], false).text).toContain('\r! querying the primary: no answer, 1.0 s\n');
 });
 
 test('a log with fields gets the released step names', () => {

@@ -272,6 +272,7 @@ test.each([
 
 test.each([
   ['source:\n  endpoints: x', 'source must be a single value, not a mapping'],
+  ['source: 10.0.0.1:2379', 'put addresses in --source-endpoints'],
   ['prefix:\n  - a:', 'prefix must be a list of plain values, not a mapping'],
   ['http-listen: [::1]:9380', 'put it in quotes'],
 ])('says what is wrong with the shape of %j', (text, message) => {

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { formatEntries } from '../../base/util/units.ts';
+import { isKubernetes } from '../../history/kubernetes.ts';
 import { type ListItem, listHistory } from '../../history/list.ts';
 import type { Timeline } from '../../history/replay/timeline.ts';
 import { ALWAYS } from '../../history/selection.ts';
@@ -27,6 +28,8 @@ interface HistoryFlags extends InputFlags, SelectionFlags, ListStyle {
 }
 
 const RECENT_MS = 3_600_000;
+const KUBERNETES_AUTHORS =
+  "the API server makes all of Kubernetes' writes, so only its audit log knows their authors";
 
 const EXAMPLES = `
 Examples:
@@ -72,10 +75,14 @@ async function printHistory(
   const linesOf = flags.json ? jsonLines : textLines;
   let entries = 0;
   let hasWrites = false;
+  let hasKubernetes = flags.namespace !== undefined;
   let end: Extract<ListItem, { kind: 'end' }> | undefined;
   for await (const item of items) {
     if (item.kind === 'entry') entries += 1;
     hasWrites ||= item.kind === 'entry' && item.writes.length > 0;
+    hasKubernetes ||=
+      item.kind === 'entry' &&
+      item.writes.some(({ key, record }) => isKubernetes(key, record?.value));
     if (item.kind === 'end') end = item;
     await printLines(linesOf(item, flags));
   }
@@ -89,6 +96,7 @@ async function printHistory(
       ? JSON.stringify({ type: 'end', entries, input: input.origin })
       : `${formatEntries(entries)} listed.`,
   ]);
+  if (hasKubernetes && !flags.json) printNote(KUBERNETES_AUTHORS);
   const knowsCluster = input.cluster !== undefined || namesCluster(input.context.config);
   if (hasWrites && knowsCluster && !flags.json && hasSelection(flags)) {
     const undo = withFixedTimes(line, flags).forCommand('undo').without('--values', '--all-keys');

@@ -1,8 +1,8 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { isExclusive, useOf } from '../../client-apps/survey/leased-keys.ts';
-import { sampleOf } from '../../client-apps/survey/sample-values.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
+import { isExclusive, useOf } from '../../client-apps/survey/leased-keys.ts';
+import { sampleOf } from '../../client-apps/survey/sample-values.ts';
 import { DEFAULT_ROOT, inNamespace } from '../../history/kubernetes.ts';
 import { findRoot } from '../../history/kubernetes-root.ts';
 import {
@@ -50,7 +50,12 @@ export function addSelectionFlags(command: Command): Command {
     .option('--revisions <ranges>', 'only these revisions, as in 4711,4720..5002', parseRevisions)
     .option('--since <time>', 'only from this time on: 2026-03-01T14:05:00Z, or 90m ago', parseTime)
     .option('--until <time>', 'only up to this time', parseTime)
-    .addOption(repeated('--user <name>', 'only the writes of this user'))
+    .addOption(
+      repeated(
+        '--user <name>',
+        "only the writes of this etcd user; Kubernetes' users are only in its audit log",
+      ),
+    )
     .option('--deletes', 'only deletes')
     .addOption(repeated('--key <key>', 'only this key'))
     .addOption(repeated('--prefix <prefix>', 'only keys with this prefix', 'keyPrefixes'))

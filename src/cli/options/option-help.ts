@@ -21,7 +21,7 @@ const CLUSTER_FLAGS = 'from-cluster endpoints cacert cert source-pki source-user
  * The flags that --help shows, besides --config and --data-dir. A command that is not listed shows
  * its own flags.
  */
-const COMMON_FLAGS: Readonly<Record<string, string>> = {
+export const COMMON_FLAGS: Readonly<Record<string, string>> = {
   init: 'source-endpoints dest-endpoints archive out source-pki dest-pki issue-certificates renew source-user source-password-file mode',
   run: 'source source-endpoints join listen-peer-urls initial-advertise-peer-urls dest-endpoints mode prefix history-retention archive archive-recipient ha http-listen',
   gateway: 'source-endpoints dest-endpoints listen-addr metrics-addr max-connections',
@@ -111,7 +111,7 @@ export function describeOption(option: Option, help: string = option.help): stri
 }
 
 /** The later clauses are about special cases, except that those of --mode are its other value. */
-function summaryOf(option: Option): string {
+export function summaryOf(option: Option): string {
   const [firstClause = ''] = option.help.split('; ');
   return option === OPTIONS.mode ? option.help : firstClause;
 }

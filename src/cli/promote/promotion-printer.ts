@@ -1,8 +1,9 @@
-import { describeGrace, type LeaseCounts } from '../../client-apps/inherited-leases/report.ts';
 import type { Logger } from '../../base/logger.ts';
 import { startTask, type Task } from '../../base/tasks.ts';
 import { printable } from '../../base/util/printable.ts';
 import { formatSeconds } from '../../base/util/units.ts';
+import { describeGrace, type LeaseCounts } from '../../client-apps/inherited-leases/report.ts';
+import { explainWaitFor } from '../../etcd/alarms.ts';
 import type { PromotionStatus } from '../../promotion/types.ts';
 import {
   describeStep,
@@ -12,7 +13,6 @@ import {
   type StepProgress,
   shownStep,
 } from '../../promotion/types.ts';
-import { explainWaitFor } from '../../etcd/alarms.ts';
 import type { Status } from '../../server/status/status.ts';
 import { type Line, print } from '../terminal/print.ts';
 import { currentTasks } from '../terminal/progress.ts';
@@ -106,7 +106,7 @@ export class PromotionPrinter implements Disposable {
   #enter(promotion: PromotionStatus, nowMs: number): void {
     const label = this.#labelOf(promotion, nowMs);
     if (label === this.#label) return;
-    this.#finishStep(nowMs, promotion.step === 'refused' || promotion.error ? '✗' : '✓');
+    this.#finishStep(nowMs, promotion);
     this.#label = label;
     this.#stepStartedMs = nowMs;
     this.#loggedMs = nowMs;
@@ -195,10 +195,13 @@ export class PromotionPrinter implements Disposable {
   }
 
   /** Prints the step that has just ended, with its outcome and duration. */
-  #finishStep(nowMs: number, mark: string): void {
+  #finishStep(nowMs: number, { step, error, source_answers }: PromotionStatus): void {
     if (this.#screen.isTTY !== true || this.#label === undefined) return;
     const took = formatSeconds((nowMs - this.#stepStartedMs) / 1_000);
-    drawLine(this.#screen, `${mark} ${this.#label}, ${took}`);
+    const isUnanswered = this.#label === describeStep('asking the source') && !source_answers;
+    const mark = step === 'refused' || error ? '✗' : isUnanswered ? '!' : '✓';
+    const outcome = mark === '!' ? ': no answer' : '';
+    drawLine(this.#screen, `${mark} ${this.#label}${outcome}, ${took}`);
     this.#screen.write('\n');
   }
 

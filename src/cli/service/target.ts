@@ -6,8 +6,8 @@ import type { Status } from '../../server/status/status.ts';
 import { settingsOf } from '../options/command-options.ts';
 import { openService } from '../pair/own-service.ts';
 import { verifyService } from '../pair/verify-service.ts';
-import { ActiveInstance } from './active-instance.ts';
 import { useClusterNames } from '../terminal/cluster-names.ts';
+import { ActiveInstance } from './active-instance.ts';
 
 /*
  * Finds the running etcd-syncer for a command that changes the roles of the clusters, and verifies
@@ -49,5 +49,5 @@ export async function verifyTarget(
 
 export function describeActiveInstance({ writer }: NonNullable<Status['ha']>): string {
   const active = writer === undefined ? 'another instance' : `${writer.name} at ${writer.url}`;
-  return `${active} is active: run this command on its host, or pass its address with --http-url`;
+  return `this instance is passive, and ${active} is active: run this command on its host, or pass its address with --http-url`;
 }

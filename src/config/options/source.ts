@@ -14,10 +14,12 @@ import {
 /** Options for the cluster that is read, and for connecting to it. */
 export const SOURCE_OPTIONS = {
   source: {
-    schema: word('raft', 'watch', 'zookeeper'),
+    schema: text
+      .regex(/^[^.:]*$/, 'is a kind of source, such as raft: put addresses in --source-endpoints')
+      .pipe(word('raft', 'watch', 'zookeeper')),
     default: 'raft',
     placeholder: '<kind>',
-    help: 'how to read the primary: raft joins it as a learner, watch uses only its client URLs, zookeeper replicates a ZooKeeper ensemble',
+    help: 'how to read the primary, not its address: raft joins it as a learner, watch uses only its client URLs, zookeeper replicates a ZooKeeper ensemble',
     commands: COMMANDS_USING.source,
     appliesTo: APPLIES.always,
   },

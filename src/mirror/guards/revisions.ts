@@ -46,7 +46,7 @@ export function compareRevisions(source: number, destination: number): RevisionV
   return destination > source
     ? {
         state: 'overtaken',
-        text: `${destinationText} is above ${sourceText}, but the primary may overtake it: ${CLIENT_IMPACT}`,
+        text: `${destinationText} is too close to ${sourceText}, which may overtake it: ${CLIENT_IMPACT}`,
       }
     : { state: 'low', text: `${destinationText} is not above ${sourceText}: ${CLIENT_IMPACT}` };
 }

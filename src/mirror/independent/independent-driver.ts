@@ -110,7 +110,7 @@ function notConnected(): SyncerError {
 
 function ofAnotherHistory(): SyncerError {
   const reason =
-    'its data is from before the primary was restored, and the standby has been filled again since';
+    'the data directory is from before the primary was restored, and the standby has been filled again since';
   const text = 'Stop this instance, run `etcd-syncer reset` here, and start it again.';
   return new SyncerError('HISTORY_SUPERSEDED', `${reason}. ${text}`);
 }

@@ -116,14 +116,14 @@ export function validateHistory(
 ): void {
   const storedHistory = policy.history ?? 0;
   if (successor !== undefined) {
-    const text = `\`resync\` has switched the standby to cluster ${successor.toString(16)}`;
+    const text = `the data directory is out of date: \`resync\` has switched the standby to cluster ${successor.toString(16)}`;
     throw new SyncerError('HISTORY_SUPERSEDED', text);
   }
   if (storedHistory > localHistory) {
     const since = new Date(storedHistory).toISOString();
     throw new SyncerError(
       'HISTORY_SUPERSEDED',
-      `\`resync\` switched the standby to a new history of the primary at ${since}`,
+      `the data directory is out of date: \`resync\` switched the standby to a new history of the primary at ${since}`,
     );
   }
   if (storedHistory < localHistory) {

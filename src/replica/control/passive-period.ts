@@ -2,7 +2,6 @@ import { isSourceAccessDenied } from '../../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { pause, repeat } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
-import { blockerAt, type TakeoverBlocker } from '../../status/ha-status.ts';
 import { LOGIN_RETRY_MS } from '../../etcd/client/auth-token.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isFatal } from '../../learner/ha/passive-errors.ts';
@@ -10,15 +9,9 @@ import { SourceCheck } from '../../learner/ha/source-check.ts';
 import { requireSourceLeader } from '../../learner/membership/source-access.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import { TAKEOVER_GRACE_MS } from '../../server/takeover-grace.ts';
+import { blockerAt, type TakeoverBlocker } from '../../status/ha-status.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
-import { activeAmong, campaignDelayMs, type InstanceInfo } from '../member-lists/instance-info.ts';
-import { isBeingPromoted, isUnmarked, promotedElsewhere } from '../member-lists/promotion-mark.ts';
-import {
-  discoverStandby,
-  isSameMembership,
-  type StandbyCluster,
-} from '../member-lists/standby-cluster.ts';
 import { notActive } from '../core/admission.ts';
 import {
   type CampaignFacts,
@@ -31,6 +24,13 @@ import {
 } from '../core/role.ts';
 import type { FeedFollower } from '../ha/follower.ts';
 import type { TakeoverLink } from '../ha/takeover-link.ts';
+import { activeAmong, campaignDelayMs, type InstanceInfo } from '../member-lists/instance-info.ts';
+import { isBeingPromoted, isUnmarked, promotedElsewhere } from '../member-lists/promotion-mark.ts';
+import {
+  discoverStandby,
+  isSameMembership,
+  type StandbyCluster,
+} from '../member-lists/standby-cluster.ts';
 import { isLogComplete } from '../promote/failover-blocker.ts';
 import { readEndMarkers } from '../records/end-markers.ts';
 import { type RecordSummary, readRecordSummary } from '../records/leader-record.ts';
@@ -286,6 +286,6 @@ export class PassivePeriod {
 }
 
 function hasOlderData({ name, url }: InstanceInfo): SyncerError {
-  const text = `the instance ${name} at ${url} has newer data: fail over there, or stop it to use this one`;
+  const text = `this instance is passive, and ${name} at ${url} has newer data: fail over there, or stop it to use this one`;
   return new SyncerError('PROMOTE_STANDBY', text);
 }

@@ -49,11 +49,14 @@ async function acquire(dir: string, path: string): Promise<Server> {
     if (server !== undefined && (await stillOwnsSocket(path))) return server;
     server?.close();
     if (server === undefined && (await isAlive(path))) {
-      throw new SyncerError('LOG_LOCKED', `${dir} is in use by another process`);
+      throw new SyncerError('LOG_LOCKED', `the data directory ${dir} is in use by another process`);
     }
     if (server === undefined) await unlessMissing(unlink(path));
   }
-  throw new SyncerError('LOG_LOCKED', `another process is trying to lock ${dir}`);
+  throw new SyncerError(
+    'LOG_LOCKED',
+    `another process is trying to lock the data directory ${dir}`,
+  );
 }
 
 function listen(path: string): Promise<Server | undefined> {

@@ -74,8 +74,8 @@ nightlyTest('variant')(
   'warns in advance if admin requests are disabled, since a promotion needs them',
   () => {
     const codes = (flags: GivenFlags) =>
-      checkRemoteAdmin(loadConfig(flags, {})).map(({ code }) => code);
-    expect(codes({})).toEqual(['HTTP_FORBIDDEN']);
+      checkRemoteAdmin(loadConfig(flags, {})).map(({ code, state }) => code ?? state);
+    expect(codes({})).toEqual(['notice']);
     expect(codes({ httpTokenFile: '/token' })).toEqual([]);
     expect(codes({ httpClientCaFile: '/ca.pem' })).toEqual([]);
   },
@@ -136,7 +136,7 @@ describe('preflight', () => {
     const before = [await revisionOf(pair.source), await revisionOf(pair.destination)];
     const first = await preflight(pair);
     expect(first.states).toEqual({
-      operators: 'HTTP_FORBIDDEN',
+      operators: 'notice',
       'http port': 'ok',
       MTU: 'ok',
       'source peer MTU': 'ok',

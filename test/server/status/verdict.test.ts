@@ -2,11 +2,11 @@ import { describe, expect, test } from 'vitest';
 import { ERROR_CODES } from '../../../src/base/errors/error-codes.ts';
 import { MAY_KEEP_LOST_WRITES } from '../../../src/promotion/issues.ts';
 import type { PromotionStatus } from '../../../src/promotion/types.ts';
-import { PHASES } from '../../../src/status/phase.ts';
 import { buildStatus } from '../../../src/server/status/build-status.ts';
 import type { Status } from '../../../src/server/status/status.ts';
 import { conditionsOf } from '../../../src/server/status/verdict/conditions.ts';
 import { VerdictTracker } from '../../../src/server/status/verdict/verdict.ts';
+import { PHASES } from '../../../src/status/phase.ts';
 import { FOLLOWING, REPLICA } from './example-status.ts';
 
 const AT_MS = Date.parse('2026-01-01T03:00:00.000Z');
@@ -337,7 +337,9 @@ describe('the verdict', () => {
     expect(verdictOf({ ...promoted, old_source: { state, seconds: 1 } })).toMatchObject({
       state: 'warning',
       code: 'OLD_SOURCE_WRITABLE',
-      text: expect.stringContaining('may be taking writes'),
+      text: expect.stringMatching(
+        /if it is only cut off, it still accepts writes|may be taking writes/,
+      ),
     });
   });
 

@@ -105,7 +105,7 @@ function describeOutcome(status: Status, situation: Situation): Failover {
     ...[...shown].map(risk => `${capitalize(risk)}.`),
     status.revision_skip && describeSkip(status.revision_skip, configurationIn(status), inEffect),
     compacts_for && `It would compact ${explainCompaction(compacts_for)}.`,
-    options && `It would use ${options}.`,
+    options && `Already set: ${options}.`,
     lacksSource(status) && FAIL_OVER,
   ];
   const detail = parts.filter(Boolean).join(' ');

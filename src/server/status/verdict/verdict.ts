@@ -23,7 +23,7 @@ import type { Phase } from '../../../status/phase.ts';
 import { describeBytes, describeCount } from '../../../status/phase.ts';
 import { isRehearsalOpen } from '../../../status/rehearsal-status.ts';
 import { assessArchive } from '../archive.ts';
-import { configurationIn } from '../figures.ts';
+import { configurationIn, hasLostSource } from '../figures.ts';
 import { describeStall } from '../progress/stall.ts';
 import type { SnapshotProgress, Status } from '../status.ts';
 import { hasOutcome } from '../text/failback-text.ts';
@@ -214,8 +214,7 @@ function assess(status: Status, isConnecting: boolean, nowMs: number): Assessmen
   const switchover = activeSwitchover(status.switchover);
   if (switchover !== undefined) return assessSwitchover(switchover);
   const fault = REPLICATION_PHASES.includes(phase) && !isConnecting ? findFault(status) : undefined;
-  if (fault !== undefined)
-    return { ...fault, state: 'bad', detail: `${capitalize(describeBacklog(status))}.` };
+  if (fault !== undefined) return { ...fault, state: 'bad', detail: describeMissing(status) };
   const cut = phase === 'seating' && status.source_serving && sourceFault(status);
   if (cut) return { ...cut, state: 'bad', detail: '' };
   const held = assessHeldSnapshot(status, nowMs);
@@ -590,4 +589,11 @@ function withExposure(assessment: Assessment, { phase, auth_held }: Status): Ass
     detail: '',
     action: `${capitalize(remedy)}.`,
   };
+}
+
+/** In an outage, an empty backlog would read as "nothing is lost". */
+function describeMissing(status: Status): string {
+  return status.lag.entries === 0 && (hasLostSource(status) || status.log_full)
+    ? "The standby may lack the primary's last writes."
+    : `${capitalize(describeBacklog(status))}.`;
 }
