@@ -1,4 +1,5 @@
-import { Argument, type Command } from 'commander';
+import { Argument, type Command, Option } from 'commander';
+import { listNamedFiles } from '../config/names.ts';
 import { acceptOptions } from './options/command-options.ts';
 
 const SHELLS = ['bash', 'zsh', 'fish'] as const;
@@ -14,9 +15,15 @@ export function completionCommand(parent: Command): void {
     .addArgument(new Argument('<shell>').choices(SHELLS))
     .description('print a shell completion script')
     .addHelpText('after', EXAMPLES)
-    .action((shell: (typeof SHELLS)[number]) => {
-      process.stdout.write({ bash, zsh, fish }[shell](parent));
+    .addOption(new Option('--names', 'list the values of --name, for the script').hideHelp())
+    .action((shell: (typeof SHELLS)[number], { names }: { names?: boolean }) => {
+      process.stdout.write(names ? nameLines() : { bash, zsh, fish }[shell](parent));
     });
+}
+
+function nameLines(): string {
+  const files = listNamedFiles(process.env, ['service', 'kit', 'gateway']);
+  return files.map(({ name }) => `${name}\n`).join('');
 }
 
 /** Lists the path of a command and of each sub-command, with the words that may follow it. */
@@ -43,11 +50,12 @@ function caseBranches(program: Command): string {
 
 function bash(program: Command): string {
   return `_etcd_syncer() {
-  local next before=("\${COMP_WORDS[@]:1:$((COMP_CWORD-1))}")
+  local next word=\${COMP_WORDS[COMP_CWORD]} before=("\${COMP_WORDS[@]:1:$((COMP_CWORD-1))}")
   case "\${before[*]}" in
+    *' --name' | *' --name =') word=\${word#=} next=$(etcd-syncer completion bash --names) ;;
 ${caseBranches(program)}
   esac
-  COMPREPLY=($(compgen -W "$next" -- "\${COMP_WORDS[COMP_CWORD]}"))
+  COMPREPLY=($(compgen -W "$next" -- "$word"))
 }
 complete -o default -F _etcd_syncer etcd-syncer
 `;
@@ -56,6 +64,10 @@ complete -o default -F _etcd_syncer etcd-syncer
 /** Unlike bash, zsh does not split a word at "=", so `compset` skips the flag before a path. */
 function zsh(program: Command): string {
   return `_etcd_syncer() {
+  if [[ \${words[CURRENT-1]} = --name ]] || compset -P 1 '--name='; then
+    compadd -- $(etcd-syncer completion zsh --names)
+    return
+  fi
   if compset -P 1 '--*='; then
     _files
     return
@@ -80,7 +92,8 @@ function fish(program: Command): string {
         child => `${within} -f -a ${child.name()} -d ${quoted(child.description())}`,
       ),
       ...offeredOptions(command).map(({ long, description, required }) => {
-        const value = required ? ' -r' : '';
+        const names = long === '--name' ? " -f -a '(etcd-syncer completion fish --names)'" : '';
+        const value = required ? ` -r${names}` : '';
         return `${within} -l ${(long ?? '').slice(2)}${value} -d ${quoted(description)}`;
       }),
     ];

@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { CertificateFolder } from '../kit/certs.ts';
 import { findProgram } from '../kit/find-program.ts';
 import { MAIN } from '../kit/main-file.ts';
 import { runCommand } from '../kit/run-command.ts';
@@ -15,7 +16,7 @@ const ZSH = findProgram('ZSH_BIN', ['zsh']);
 const TYPE_IN_ZSH = `
 zmodload zsh/zpty
 zpty shell "$0" -fi
-zpty -w shell 'autoload compinit; compinit -uD; source ./completion; etcd-syncer() { print -rn -- "$*" > arguments }'
+zpty -w shell 'autoload compinit; compinit -uD; source ./completion; etcd-syncer() { [[ $1 = completion ]] && print prod || print -rn -- "$*" > arguments }'
 zpty -w shell "etcd-syncer $1\t; exit"
 zpty -r shell > /dev/null
 cat arguments`;
@@ -38,10 +39,24 @@ test.each([
   expect(offered.split('\n')).toContain(expected);
 });
 
+test('bash completes the names on this host', { tags: ['bash'] }, async () => {
+  using folder = new CertificateFolder();
+  for (const file of ['prod.yaml', 'proxy.gateway.yaml', 'test.yaml']) folder.write(file, '');
+  const script = [
+    await completionFor('bash'),
+    'node=$0 main=$1 root=$2; etcd-syncer() { ETCD_SYNCER_SEARCH_ROOT=$root "$node" "$main" "$@"; }',
+    'COMP_WORDS=(etcd-syncer status --name = pr); COMP_CWORD=4; _etcd_syncer',
+    `printf '%s,' "\${COMPREPLY[@]}"`,
+  ];
+  const args = ['-fc', script.join('\n'), process.execPath, MAIN, folder.dir];
+  expect(await runCommand(BASH!, args)).toBe('prod,proxy,');
+});
+
 test.each([
   ['prom', 'promote'],
   ['promote --accept-l', 'promote --accept-loss'],
   ['log dump --from-w', 'log dump --from-wal'],
+  ['status --name=pr', 'status --name=prod'],
   ['run --config pa', 'run --config pair.yaml'],
   ['run --config=pa', 'run --config=pair.yaml'],
   ['run --data-dir=var/s', 'run --data-dir=var/state'],

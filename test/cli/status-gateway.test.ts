@@ -34,14 +34,14 @@ async function newHost() {
   };
   const startGateway = async (name: string) => {
     const [address, dataDir] = [`127.0.0.1:${await freePort()}`, `--data-dir=${folder.path(name)}`];
-    const config = write(`${name}.yaml`, `${pair}listen-addr: ${address}\n`);
+    const config = write(`${name}.yml`, `${pair}listen-addr: ${address}\n`);
     const program = start(['gateway', config, dataDir]);
     onTestFinished(() => program[Symbol.asyncDispose]());
     await until(async () => (await status(dataDir)).code === 0, 'the gateway');
     const shown = { code: 0, output: expect.stringMatching(`listening +${address}`) };
     return { program, address, config, dataDir, shown };
   };
-  return { folder, pair, newPair, write, status, startGateway };
+  return { folder, pair, newPair, write, start, status, startGateway };
 }
 
 test("without a service, status shows the host's gateway", async () => {
@@ -90,4 +90,19 @@ test("with a copy of the service's file, a gateway never hides a service that is
   mkdirSync(folder.path('data'));
   expect(await status(config)).toEqual(NOT_REPLICATED);
   expect(await status(config, '--gateway')).toEqual(restarted.shown);
+});
+
+test("a name finds its gateway, with or without the service's file", async () => {
+  const { folder, pair, write, start, status } = await newHost();
+  const address = `127.0.0.1:${await freePort()}`;
+  write('a.gateway.yaml', `${pair}name: a\nlisten-addr: ${address}\ndata-dir: anywhere\n`);
+  await using _ = start(['gateway', '--name=a']);
+  await until(async () => (await status('--name=a')).code === 0, 'the gateway');
+  write('a.yaml', `${pair}name: a\ndata-dir: a.data\n`);
+  mkdirSync(folder.path('a.data'));
+  const { code, output } = await status('--name=a');
+  expect([code, output]).toEqual([3, expect.stringMatching(/etcd-syncer\s+run\s+--name=a\b/)]);
+  const shown = { code: 0, output: expect.stringMatching(`listening +${address}`) };
+  expect(await status('--name=a', '--gateway')).toEqual(shown);
+  expect(await status('--gateway', '--config=a.yaml')).toEqual(shown);
 });

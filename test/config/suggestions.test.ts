@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { withoutConflicts } from '../../src/cli/terminal/runnable.ts';
 import { completeEtcdctl } from '../../src/clusters/etcdctl-commands.ts';
 import { loadConfig, loadSettings } from '../../src/config/load.ts';
@@ -66,6 +66,7 @@ test.each([
 test.each([
   ['data-dir: /d', {}, {}, ['config']],
   ['data-dir: d', {}, {}, ['config']],
+  ['data-dir: /d\nname: a', { dataDir: '/d', name: 'a' }, {}, ['config']],
   ['', { dataDir: '/d' }, { ETCD_SYNCER_SOURCE_KEY: '/run/key' }, ['config', 'dataDir']],
   ['data-dir: /d', { prefix: '/a' }, {}, ['dataDir']],
   ['data-dir: /d', {}, { ETCD_SYNCER_PREFIX: '/a' }, ['dataDir']],
@@ -74,6 +75,28 @@ test.each([
   using folder = new CertificateFolder();
   const config = folder.write('config.yaml', text);
   expect(Object.keys(loadConfig({ ...flags, config }, variables).serviceFlags)).toEqual(expected);
+});
+
+test.each([
+  ['status', 'a.yaml', {}, '--name=a'],
+  ['gateway', 'a.gateway.yaml', {}, '--name=a'],
+  ['status --all', 'a.yaml', {}, ''],
+  ['status', 'a.gateway.yaml', {}, '--config=DIR/a.gateway.yaml'],
+  ['status', 'elsewhere/a.yaml', {}, '--config=DIR/elsewhere/a.yaml'],
+  ['status', 'a.yaml', { dataDir: '/d' }, '--data-dir=/d --config=DIR/a.yaml'],
+  ['undo --endpoints=a:1', 'a.yaml', {}, '--config=DIR/a.yaml'],
+])('`%s` for %s and %j gets "%s"', (command, file, flags, expected) => {
+  using folder = new CertificateFolder();
+  vi.stubEnv('ETCD_SYNCER_SEARCH_ROOT', folder.dir);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  for (const each of ['a.yaml', 'a.gateway.yaml']) folder.write(each, '');
+  const text = completeCommands(`\`etcd-syncer ${command}\``, {
+    ...flags,
+    config: folder.path(file),
+  });
+  expect(text.replace(folder.dir, 'DIR')).toBe(
+    `\`etcd-syncer ${`${command} ${expected}`.trim()}\``,
+  );
 });
 
 test('--from-cluster replaces the other inputs, and keeps the endpoints', () => {

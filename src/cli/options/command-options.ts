@@ -97,6 +97,7 @@ const KIT_COMMAND = /`etcd-syncer (fence|[^`\n]*(--standby-only|--saved=)[^`\n]*
 
 function addFoundOptions(commander: Commander): void {
   const flags = { ...commander.opts() };
+  if (commander.name() === 'status' && flags.all === true) return;
   const found = findOptions({
     flags,
     environment: process.env,
@@ -147,6 +148,7 @@ function checkDirectory(commander: Commander): Promise<void> | undefined {
     commander.getOptionValue(name) || process.env[environmentName(OPTIONS[name].flag)] || undefined;
   const file = given('config');
   if (file === undefined || given('dataDir') !== undefined) return undefined;
+  if (commander.name() === 'status' && commander.opts().all === true) return undefined;
   if (WITHOUT_DIRECTORY.includes(commander.name()) || isKitFile(file)) return undefined;
   // The command itself reports a file that cannot be loaded.
   const config = fileAt(file).options;

@@ -1,6 +1,8 @@
 import { SyncerError, systemCode } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
+import { printable } from '../../base/util/printable.ts';
 import { type Context, contextOf } from '../../config/context.ts';
+import { findNamedFile, ownNameOf } from '../../config/names.ts';
 import type { Config } from '../../config/options.ts';
 import { openRunning, type RunningSyncer } from '../../server/admin-client.ts';
 import { checkpointPrefixHash } from '../../server/status/prefix-hash.ts';
@@ -12,24 +14,43 @@ import { etcdSidesOf, type KnownPair, matchCluster, readStoredIds } from './matc
 
 /** A service with only an archive has little more than a source. */
 type Served = Partial<Pick<Status, 'destination' | 'member_lists' | 'checkpoint_prefix_hash'>> & {
+  readonly name?: string;
   readonly source: { readonly cluster_id?: string };
 };
 
 /**
  * Returns a client for the service that the options select. With a configuration file, its calls throw
  * STATUS_UNREACHABLE rather than reach a process at --http-listen that may serve another pair.
+ * With a name, they also refuse a service of another name, there or at --http-url.
  */
-export function openService(
+export async function openService(
   config: Config,
   logger: Logger,
   isListenGiven = false,
 ): Promise<RunningSyncer> {
   const verifyPort = (port: RunningSyncer): Promise<void> =>
-    requireOwnService(contextOf(config, logger), port);
-  return openRunning(
-    { ...config, isListenGiven, ...(config.config !== undefined && { verifyPort }) },
-    logger,
-  );
+    config.config === undefined
+      ? requireName(config, port)
+      : requireOwnService(contextOf(config, logger), port);
+  const running = await openRunning({ ...config, isListenGiven, verifyPort }, logger);
+  if (config.httpUrl === undefined || ownNameOf(config) === undefined) return running;
+  return {
+    ...running,
+    call: request => requireName(config, running).then(() => running.call(request)),
+  };
+}
+
+/** A service of 0.6.0 reports no name, but neither does it belong to a named configuration. */
+async function requireName(config: Config, service: RunningSyncer): Promise<void> {
+  const expected = ownNameOf(config);
+  if (expected === undefined) return;
+  const status = (await service.call({ path: '/status', acceptsGateway: true })) as Served;
+  const { name } = status;
+  const isNamed = findNamedFile(expected, ['service', 'kit'], process.env) !== undefined;
+  if (name === expected || (name === undefined && (!isNamed || 'gateway' in status))) return;
+  const actual = name === undefined ? 'has no name' : `is named ${printable(name)}`;
+  const text = `the service at ${service.url} ${actual}, so it does not serve the configuration ${expected}. Correct the address or the name`;
+  throw new SyncerError('STATUS_UNREACHABLE', text);
 }
 
 export async function fetchOwnStatus(
@@ -54,7 +75,8 @@ async function requireOwnService(context: Context, port: RunningSyncer): Promise
   );
   const ownHash = checkpointPrefixHash(config.checkpointPrefix);
   const { checkpoint_prefix_hash: hash = ownHash } = status;
-  if (hash !== ownHash || contradicts(stored, status)) matches.push('different');
+  const isRenamed = ownNameOf(config) && status.name && status.name !== config.name;
+  if (hash !== ownHash || isRenamed || contradicts(stored, status)) matches.push('different');
   // For a user who is not meant to read the data directory, the file's clusters alone decide.
   const isDamaged = failure !== undefined && !isDenied(failure);
   if (!isDamaged && matches.every(match => match === 'same')) return;

@@ -1,13 +1,25 @@
 import { once } from 'node:events';
-import { chmodSync, chownSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  chmodSync,
+  chownSync,
+  mkdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer } from 'node:net';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { Command } from 'commander';
 import { expect, onTestFinished, test } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { effectOf } from '../../../src/cli/options/effects.ts';
 import { findConfigFile } from '../../../src/cli/pair/find/candidates.ts';
-import { findOptions, type Search } from '../../../src/cli/pair/find/find-options.ts';
+import {
+  findOptions,
+  listConfigurations,
+  type Search,
+} from '../../../src/cli/pair/find/find-options.ts';
 import { announceService } from '../../../src/cli/pair/find/service-list.ts';
 import { type GivenFlags, loadConfig, loadSettings } from '../../../src/config/load.ts';
 import { openAdminSocket } from '../../../src/server/http/admin-socket.ts';
@@ -37,15 +49,15 @@ function newHost() {
   const find = (
     flags: Search['flags'] = {},
     effect: Search['effect'] = 'changes',
-    isPairOptional = false,
+    more: Partial<Search> = {},
   ) =>
     findOptions({
       flags,
-      isPairOptional,
       environment,
       effect,
       packagedConfig,
       tell: text => told.push(text),
+      ...more,
     });
   /** The service does not share the command's environment, unless its path is too long for a socket. */
   const start = async (name: string, pair = 'a', flags: GivenFlags = {}) => {
@@ -68,7 +80,14 @@ function newHost() {
     writeFileSync(file, text, { mode: 0o600 });
     return folder.path(file);
   };
-  return { find, start, write, told, folder };
+  const writeNamed = (name: string, suffix = '.yaml', pair = name): string => {
+    mkdirSync(dirname(name + suffix), { recursive: true, mode: 0o700 });
+    const file = write(name + suffix, folder.path(`${name}.data`), pair);
+    appendFileSync(file, `\nname: ${name}`);
+    return file;
+  };
+  const list = () => listConfigurations({ environment, packagedConfig, tell: expect.unreachable });
+  return { find, list, start, write, writeNamed, told, folder, environment };
 }
 
 test("a command gets the only service's options, and after its end only by --data-dir", async () => {
@@ -216,7 +235,7 @@ test("the packages' example is no target for a command that needs no pair", () =
   const { find } = newHost();
   writeFileSync('config.yaml', EXAMPLE.replace('/var/lib/etcd-syncer', 'unused'));
   expect(find()).toHaveProperty('config');
-  expect(find({}, 'changes', true)).toEqual({});
+  expect(find({}, 'changes', { isPairOptional: true })).toEqual({});
 });
 
 test("the packages' unedited example is not a pair", async () => {
@@ -292,4 +311,116 @@ test("a renewal gets the working directory's file or the packaged one, never sto
     const file = write(name, dataDir);
     expect(find()).toBe(file);
   }
+});
+
+const KIT = '.emergency-kit/config.yaml';
+
+test('a name selects its file, running or not, or else the service that has it', async () => {
+  const { find, start, writeNamed, environment } = newHost();
+  const [a, b] = [writeNamed('a'), writeNamed('b')];
+  await start('a.data', 'a', { name: 'a' });
+  const { dataDir, config } = await start('elsewhere', 'c', { name: 'c' });
+  for (const effect of ['reads', 'changes', 'starts'] as const)
+    expect(['a', 'b', 'c'].map(name => find({ name, httpListen: ':1' }, effect))).toEqual([
+      { config: a, name: 'a' },
+      { config: b, name: 'b' },
+      { config, dataDir, name: 'c' },
+    ]);
+  const withVariable = { ...environment, ETCD_SYNCER_NAME: 'b' };
+  expect(find({}, 'changes', { environment: withVariable })).toMatchObject({ config: b });
+  expect(find({ name: 'a' }, 'changes', { environment: withVariable })).toMatchObject({
+    config: a,
+  });
+});
+
+test.each(['typo', '../a', 'config'])('the unknown name %s finds no other pair', async name => {
+  const { find, start, write, writeNamed } = newHost();
+  await start('one');
+  write('config.yaml', 'one');
+  expect(() => find({ name }, 'reads')).toThrow('For a file elsewhere, use --config');
+  writeNamed('a');
+  writeNamed('b', '.gateway.yaml');
+  expect(() => find({ name }, 'reads')).toThrow(/flags:\n {2}--name=a\n {2}--name=b$/);
+});
+
+test("a name takes the gateway's file or the kit, as the command needs", () => {
+  const { find, writeNamed } = newHost();
+  const files = (flags: Search['flags'] = { name: 'a' }) =>
+    (['first', 'last'] as const).map(gatewayFile => find(flags, 'reads', { gatewayFile }).config);
+  const gateway = writeNamed('a', '.gateway.yaml');
+  expect([files(), files({})]).toEqual(Array(2).fill([gateway, gateway]));
+  expect(() => find({ name: 'a' })).toThrow(`this host has only ${gateway}`);
+  const kit = writeNamed('a', KIT);
+  expect([files(), files({})]).toEqual(Array(2).fill([gateway, kit]));
+  expect([find({ name: 'a' }).config, find()]).toEqual([kit, {}]);
+  writeNamed('b', KIT);
+  expect(() => files({})).toThrow('could mean 2');
+  const service = writeNamed('a');
+  expect(files()).toEqual([gateway, service]);
+});
+
+test("a name is refused beside another pair's file, directory, cluster or archive", async () => {
+  const { find, start, write, writeNamed } = newHost();
+  const [a, b, kit] = [writeNamed('a'), writeNamed('b'), writeNamed('a', KIT)];
+  const unnamed = await start('one', 'c');
+  const { dataDir } = await start('b.data', 'b', { name: 'b' });
+  for (const other of [
+    { config: b },
+    { config: write('etcd-syncer.yaml', 'one', 'c') },
+    { dataDir },
+    { dataDir: unnamed.dataDir },
+    { config: a, dataDir },
+    { destEndpoints: ['b2:2379'] },
+    { endpoints: 'b1:2379' },
+    { archive: '/backups/b' },
+  ])
+    expect(() => find({ name: 'a', ...other }), JSON.stringify(other)).toThrow('mean different');
+  for (const own of [{ config: a }, { config: kit }, { destEndpoints: ['a2:2379'] }])
+    expect(find({ name: 'a', ...own })).toEqual({});
+  expect(find({ name: 'a', dataDir: 'a.data' })).toEqual({ config: a });
+  // Here the name is only the learner's.
+  expect(find({ name: 'x', config: 'etcd-syncer.yaml' })).toEqual({});
+  expect(find({ name: 'x', dataDir, sourceEndpoints: ['b1:2379'] }, 'starts')).toEqual({});
+});
+
+test('without a name, the only configuration is used, and several are listed', async () => {
+  const { find, start, writeNamed, told } = newHost();
+  const config = writeNamed('a');
+  expect(find()).toEqual({ config });
+  await start('a.data', 'a', { name: 'a' });
+  expect(find()).toEqual({ config });
+  expect(told.at(-1)).toMatch(/^Using --name=a, /);
+  expect(find({ name: 'etcd-syncer' })).toEqual({});
+  // It is stopped, and has the same clusters.
+  writeNamed('b', '.yaml', 'a');
+  expect(find).toThrow(/\n {2}--name=a {2}# .*; running\n {2}--name=b {2}# .*not running$/);
+  expect(() => find({}, 'reads')).toThrow('`etcd-syncer status --all`');
+});
+
+test('each configuration of the host is listed once', async () => {
+  const { list, start, write, writeNamed, folder } = newHost();
+  const [a, packaged] = [writeNamed('a'), write('config.yaml', 'stopped', 'p')];
+  writeNamed('a', '.gateway.yaml');
+  const [gateway, broken] = [writeNamed('g', '.gateway.yaml'), folder.write('broken.yaml', 'x')];
+  await start('a.data', 'a', { name: 'a' });
+  const { dataDir, config } = await start('elsewhere', 'c', { name: 'c' });
+  expect(list().configurations).toMatchObject([
+    { name: undefined, selector: `--config=${packaged}`, flags: { config: packaged } },
+    { name: 'a', selector: '--name=a', flags: { config: a } },
+    { name: 'broken', flags: { config: broken }, options: undefined },
+    { name: 'c', flags: { config, dataDir } },
+    { name: 'g', role: 'gateway', flags: { config: gateway } },
+  ]);
+});
+
+test('a folder that cannot be read is reported, and not taken for empty', () => {
+  const { find, folder } = newHost();
+  // No permission stops root, but a loop does.
+  symlinkSync('closed', 'closed');
+  const environment = servicesUnder(folder.path('closed'));
+  expect(find({}, 'reads', { environment })).toEqual({});
+  expect(() => find({ name: 'a' }, 'reads', { environment })).toThrow(/cannot read \S+closed:/);
+  expect(listConfigurations({ environment, tell: expect.unreachable }).closedFolders).toEqual([
+    folder.path('closed'),
+  ]);
 });

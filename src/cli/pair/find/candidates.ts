@@ -2,8 +2,9 @@ import { existsSync, readdirSync, statSync } from 'node:fs';
 import { basename, join, resolve, sep } from 'node:path';
 import { SyncerError } from '../../../base/errors/errors.ts';
 import { loadConfig } from '../../../config/load.ts';
-import { listNamedFiles, SEARCH_ROOT_VARIABLE } from '../../../config/names.ts';
+import { type FileRole, listNamedFiles, SEARCH_ROOT_VARIABLE } from '../../../config/names.ts';
 import { type Config, OPTIONS } from '../../../config/options.ts';
+import { GATEWAY_CONFIG } from '../../../config/systemd.ts';
 import { ADMIN_SOCKET, DataDir } from '../../../storage/data-dir/data-dir.ts';
 import { describeClusters } from '../describe.ts';
 import { isOwned, isTrustedFile, realPathOf, unlessAbsent } from './access.ts';
@@ -53,6 +54,18 @@ export function findCandidates(
 export function hostFiles(environment: NodeJS.ProcessEnv, packagedConfig: string): Candidate[] {
   const named = listNamedFiles(environment).map(({ name, path }) => ({ ...fileAt(path), name }));
   return [...[packagedConfig].filter(existsSync).map(fileAt), ...named];
+}
+
+/** For a host without a service: the kit or the gateway's file of each named configuration. */
+export function otherFiles(
+  environment: NodeJS.ProcessEnv,
+  roles: readonly FileRole[],
+): Candidate[] {
+  const named = listNamedFiles(environment, roles)
+    .map(({ name, path }) => ({ ...fileAt(path), name }))
+    .filter(isInitNamed);
+  const unnamed = [GATEWAY_CONFIG].filter(existsSync).filter(searchScope(environment));
+  return named.length === 0 ? [] : [...named, ...unnamed.map(fileAt)];
 }
 
 /** Returns the test for the paths that a search may find. */

@@ -6,7 +6,7 @@ import { OTHER_TARGET } from '../../../config/suggestions.ts';
 import { PACKAGED_CONFIG } from '../../../config/systemd.ts';
 import { DataDir } from '../../../storage/data-dir/data-dir.ts';
 import { isTrustedFile, realPathOf } from './access.ts';
-import { fileAt, findCandidates, hostFiles, isUnusedExample } from './candidates.ts';
+import { fileAt, findCandidates, hostFiles, isUnusedExample, otherFiles } from './candidates.ts';
 import {
   type Candidate,
   choose,
@@ -87,7 +87,10 @@ export function findOptions(search: Search): GivenFlags {
   );
   for (const { kind, path, isTrusted, options } of candidates)
     if (kind === 'file' && isTrusted && options === undefined) checkFile(path, search);
-  const { chosen, warning } = choose(candidates, effect === 'reads');
+  const roles: FileRole[] = search.gatewayFile === 'first' ? ['gateway'] : ['kit', 'gateway'];
+  const hasNoService = search.gatewayFile && !name && candidates.every(isUnusedExample);
+  const others = hasNoService ? otherFiles(environment, roles) : [];
+  const { chosen, warning } = choose(others.length > 0 ? others : candidates, effect === 'reads');
   if (chosen === undefined) return {};
   if (usesDefaults) {
     tell(isAtDefaults(chosen) ? describeChoice(chosen) : describeUnused(chosen));

@@ -5,6 +5,7 @@ import { errorText, SyncerError } from '../../../base/errors/errors.ts';
 import { shellQuote } from '../../../base/util/shell-quote.ts';
 import type { Context } from '../../../config/context.ts';
 import { hostsOf } from '../../../config/hosts.ts';
+import { listNamedFiles } from '../../../config/names.ts';
 import { type Config, OPTIONS } from '../../../config/options.ts';
 import { GATEWAY_CONFIG, GATEWAY_DATA_DIR } from '../../../config/systemd.ts';
 import { overlap } from '../../../etcd/client/endpoint-url.ts';
@@ -15,7 +16,7 @@ import { openSocket } from '../../../server/admin-client.ts';
 import { DataDir, GATEWAY_SOCKET } from '../../../storage/data-dir/data-dir.ts';
 import { addressesOf } from '../describe.ts';
 import { isMissing, isOwned } from './access.ts';
-import { isExample, searchScope } from './candidates.ts';
+import { fileAt, isExample, searchScope } from './candidates.ts';
 import { lockedFoldersWith } from './listening-sockets.ts';
 
 /* Finds the gateways on this host, for `status` and for a failover. */
@@ -32,7 +33,8 @@ export async function fetchLocalGateway(
   environment: NodeJS.ProcessEnv,
 ): Promise<GatewayStatus | undefined> {
   const { dataDir } = config;
-  const own = [dataDir, dataDir.suggestedForGateway].filter(hasGatewayFolder);
+  const named = namedGateways(environment, config.name).map(path => new DataDir(path));
+  const own = [dataDir, dataDir.suggestedForGateway, ...named].filter(hasGatewayFolder);
   for (const each of own) {
     const status = await fetchAt(each);
     if (status !== undefined) return status;
@@ -52,7 +54,7 @@ export async function fetchLocalGateway(
 }
 
 /**
- * Asks each gateway on this host that the caller, root or the packaged unit runs. An answer is
+ * Asks each gateway on this host that the caller, root or a packaged unit runs. An answer is
  * undefined if its gateway is not running, or serves other clusters.
  */
 function fetchTrustedGateways(config: Config): readonly Promise<GatewayStatus | undefined>[] {
@@ -60,6 +62,7 @@ function fetchTrustedGateways(config: Config): readonly Promise<GatewayStatus | 
   const found = [
     ...lockedFoldersWith(GATEWAY_SOCKET).map(dirname).filter(isOwned),
     GATEWAY_DATA_DIR,
+    ...namedGateways(process.env),
   ];
   const own = [dataDir.path, dataDir.suggestedForGateway.path];
   return [...new Set([...own, ...found.filter(searchScope(process.env))])]
@@ -69,6 +72,14 @@ function fetchTrustedGateways(config: Config): readonly Promise<GatewayStatus | 
       const status = await fetchAt(each, SEEN_TIMEOUT_MS);
       return status && mayServe(status, config) ? status : undefined;
     });
+}
+
+/** Returns the data directories of the named configurations' gateways, whose units have dynamic users. */
+function namedGateways(environment: NodeJS.ProcessEnv, onlyName?: string): string[] {
+  return listNamedFiles(environment, ['gateway'])
+    .filter(({ name }) => name === (onlyName ?? name))
+    .map(({ path }) => fileAt(path))
+    .flatMap(({ isTrusted, options }) => (isTrusted && options ? options.dataDir.path : []));
 }
 
 /** The service's data directory may have been lost, so its address counts too. */

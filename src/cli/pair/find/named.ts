@@ -90,9 +90,11 @@ export function refuseOtherTarget(
     return stated === undefined ? files.length > 0 && effect !== 'starts' : stated !== name;
   };
   const [file, dataDir, archive] = [given('config'), given('dataDir'), given('archive')];
-  const endpoints = (['sourceEndpoints', 'destEndpoints', 'endpoints'] as const).flatMap(option =>
-    given(option) ? [String(given(option)).split(',')] : [],
-  );
+  const endpoints = Object.entries({
+    'source-endpoints': given('sourceEndpoints'),
+    'dest-endpoints': given('destEndpoints'),
+    endpoints: given('endpoints'),
+  }).filter(([, urls]) => urls);
   if (file) {
     const isOwn = files.some(({ path }) => realPathOf(path) === realPathOf(file));
     if (!isOwn && isOther(fileAt(file).options)) refuse('config');
@@ -106,7 +108,6 @@ export function refuseOtherTarget(
   const own = files[0]?.options;
   if (file || dataDir || own === undefined || effect === 'starts') return;
   const addresses = Object.values(addressesOf(own)).flat();
-  if (endpoints.some(urls => !overlap(urls, addresses)))
-    refuse('source-endpoints, --dest-endpoints or --endpoints');
+  for (const [flag, urls = ''] of endpoints) if (!overlap(urls.split(','), addresses)) refuse(flag);
   if (archive && archive !== own.archive) refuse('archive');
 }
