@@ -13,7 +13,8 @@ fi
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload
   # A running process loads code on demand, from files that have just been replaced.
-  for unit in etcd-syncer.service etcd-syncer-gateway.service; do
+  instances=$(systemctl list-units --plain --no-legend --full 'etcd-syncer@*.service' 'etcd-syncer-gateway@*.service' | cut -d ' ' -f 1)
+  for unit in etcd-syncer.service etcd-syncer-gateway.service $instances; do
     if systemctl --quiet is-active "$unit"; then
       # Debian's wrapper obeys policy-rc.d.
       invoke=$(command -v deb-systemd-invoke || echo systemctl)

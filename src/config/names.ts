@@ -3,14 +3,13 @@ import { homedir } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
 import { systemCode } from '../base/errors/errors.ts';
 import { type Config, OPTIONS } from './options.ts';
-import { PACKAGED_CONFIG } from './systemd.ts';
 
 /* A named configuration is the file NAME.yaml in one of the folders that `configFolders` returns. */
 
 /** Limits a command's search for its pair to one folder. It is no option, since the search finds those. */
 export const SEARCH_ROOT_VARIABLE = 'ETCD_SYNCER_SEARCH_ROOT';
 
-const SYSTEM_FOLDER = dirname(PACKAGED_CONFIG);
+export const SYSTEM_FOLDER = '/etc/etcd-syncer';
 /** It needs no escaping in a file's or a systemd unit's name. */
 const NAME = /^[a-z0-9][a-z0-9_-]{0,39}$/;
 /** The files of an installation without a name. */

@@ -73,6 +73,11 @@ export function completeCommands(
   });
 }
 
+/** Returns a command as an indented line of a step, with the flag that selects the file `config`. */
+export function stepCommand(line: string, config: string): string {
+  return `  ${completeCommands(`\`etcd-syncer ${line}\``, { config }).slice(1, -1)}`;
+}
+
 /** Like `completeCommands`, for arguments that no shell will read. */
 export function completeArguments(args: readonly string[], flags: GivenFlags): readonly string[] {
   const command = commandOf(args);

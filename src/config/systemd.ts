@@ -1,6 +1,8 @@
 import { existsSync } from 'node:fs';
+import { basename } from 'node:path';
 import { SyncerError } from '../base/errors/errors.ts';
 import { printable } from '../base/util/printable.ts';
+import { isConfigName, SYSTEM_FOLDER } from './names.ts';
 
 /* What the program knows about the packaged units in deploy/systemd. */
 
@@ -10,9 +12,6 @@ export const SERVICE_USER = 'etcd-syncer';
 export const GATEWAY_CONFIG = '/etc/etcd-syncer/gateway.yaml';
 export const GATEWAY_DATA_DIR = '/var/lib/etcd-syncer-gateway';
 
-const NAMED_CONFIG =
-  /^\/etc\/etcd-syncer\/(?!(?:gateway|etcd-syncer)\.)([a-z0-9][a-z0-9_-]{0,39})\.yaml$/;
-
 type Unit = 'etcd-syncer' | 'etcd-syncer-gateway' | 'etcd-syncer-kit';
 
 /**
@@ -21,8 +20,9 @@ type Unit = 'etcd-syncer' | 'etcd-syncer-gateway' | 'etcd-syncer-kit';
  */
 export function unitOf(path: string | undefined, unit: Unit = 'etcd-syncer'): string | undefined {
   if (path === PACKAGED_CONFIG) return unit;
-  const name = NAMED_CONFIG.exec(path ?? '')?.[1];
-  return name && `${unit}@${name}`;
+  const name = basename(path ?? '', '.yaml');
+  const isNamed = isConfigName(name) && path === `${SYSTEM_FOLDER}/${name}.yaml`;
+  return isNamed ? `${unit}@${name}` : undefined;
 }
 
 /** Like `unitOf`, but only on a host that runs systemd. */

@@ -9,7 +9,7 @@ import { shellQuote } from '../base/util/shell-quote.ts';
 import { clientFilesOf } from '../clusters/client-files.ts';
 import { ETCDCTL_VARIABLES, type OptionPrefix } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
-import { dropInOf, installedUnitOf } from '../config/systemd.ts';
+import { dropInOf, installedUnitOf, unitOf } from '../config/systemd.ts';
 import { portOf } from '../config/virtual-urls.ts';
 import { isGatewayAt } from '../gateway/forwarding/loop-probe.ts';
 import { addressOf } from '../gateway/settings.ts';
@@ -99,8 +99,12 @@ export async function writeGateway(
 
   const port = await findFreePorts(LISTEN_HOST, portOf(config.listenAddr), 1, reserved);
   const unit = installedUnitOf(out, 'etcd-syncer-gateway');
+  // Also without systemd, since the suggested directory could be another name's.
+  const isPackaged = unit !== undefined || config.dataDir.path === `/var/lib/${unitOf(out)}`;
   const gateway = {
-    dataDir: unit ? `/var/lib/${unit}` : config.dataDir.suggestedForGateway.path,
+    dataDir: isPackaged
+      ? `/var/lib/${unitOf(out, 'etcd-syncer-gateway')}`
+      : config.dataDir.suggestedForGateway.path,
     listenAddr: `${LISTEN_HOST}:${port}`,
     metricsAddr: request.flags.metricsAddr?.toString(),
     passwordFile: passwordFileOf(out),

@@ -1,6 +1,6 @@
 import { SyncerError } from '../base/errors/errors.ts';
-import { shellQuote } from '../base/util/shell-quote.ts';
 import type { Config } from '../config/options.ts';
+import { stepCommand } from '../config/suggestions.ts';
 import { NO_MEMBERS } from './endpoints.ts';
 import type { Choice, CommonFacts } from './facts.ts';
 import { chooseCheckpointPrefix, describeDestinationPair } from './other-pairs.ts';
@@ -48,20 +48,19 @@ export function migrationSteps(
   { sourceClientEndpoints, compactStandby }: Config,
   out: string,
 ): string[][] {
-  const command = (name: string): string => `  etcd-syncer ${name} --config=${shellQuote(out)}`;
   const compaction = [
     'Before other clients write to the standby, start its members with --auto-compaction-retention, and remove compact-standby. etcd-syncer does not compact a cluster that it shares.',
   ];
   return [
     sourceClientEndpoints.length > 0
-      ? ['Compare the copy with ZooKeeper:', command('check')]
+      ? ['Compare the copy with ZooKeeper:', stepCommand('check', out)]
       : [
           'To compare the copy with `check`, add the client ports to the file as source-client-endpoints.',
         ],
     compactStandby ? compaction : [],
     [
       'Move your services to etcd (docs/2-set-up/zookeeper.md#migrate-a-registry). When all have moved, end replication. The keys of ephemeral nodes then expire:',
-      command('promote'),
+      stepCommand('promote', out),
     ],
   ];
 }

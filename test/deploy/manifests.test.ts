@@ -187,14 +187,28 @@ describe('systemd', () => {
       `--data-dir=${config.dataDir.path.replace('/var/lib', '%S')}\n`,
     );
     for (const key of [config.sourceKey, config.destKey])
-      expect(key).toContain(`/run/credentials/${basename(path)}/`);
+      expect(key).toContain('/run/credentials/%n/');
   });
 
+  test.each(['.service', '-gateway.service', '-kit.service', '-kit.timer'])(
+    "the template of etcd-syncer%s differs only in its instance's paths",
+    suffix => {
+      const settingsOf = (name: string): string[] =>
+        readText(`deploy/systemd/etcd-syncer${name}`).match(/^(?!#|Description=).+/gm) ?? [];
+      const expected = settingsOf(suffix).map(line =>
+        line
+          .replace(/(%[St]\/|Directory=)etcd-syncer(-gateway)?/g, '$&@%i')
+          .replace(/(?<=\/etc\/etcd-syncer\/)(config\.)?/, '%i.'),
+      );
+      expect(settingsOf(suffix.replace('.', '@.'))).toEqual(expected);
+    },
+  );
+
   test('every credential that is read is also loaded', () => {
-    const used = [
-      ...drops.matchAll(/^Environment=\w+=\/run\/credentials\/etcd-syncer\.service\/(\S+)$/gm),
-    ].map(match => match[1]);
-    expect(used).toHaveLength(6);
+    const used = [...drops.matchAll(/^Environment=\w+=\/run\/credentials\/%n\/(\S+)$/gm)].map(
+      match => match[1],
+    );
+    expect(used).toHaveLength(8);
     for (const name of used) expect(drops).toContain(`LoadCredential=${name}:`);
   });
 });

@@ -113,7 +113,7 @@ function unitCopy(unit: string): string {
 /** Warnings about this unit. Warnings about the host's other units are ignored. */
 function unitWarnings(path: string): string[] {
   const { stdout, stderr } = spawnSync('systemd-analyze', ['verify', path], { encoding: 'utf8' });
-  return `${stdout}${stderr}`.split('\n').filter(line => line.includes(basename(path)));
+  return `${stdout}${stderr}`.split('\n').filter(line => line.includes(basename(path, '.service')));
 }
 
 describe.each(UNITS)('%s under systemd-analyze', { tags: ['systemd-analyze'] }, unit => {

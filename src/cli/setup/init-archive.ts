@@ -1,5 +1,6 @@
 import { shellQuote } from '../../base/util/shell-quote.ts';
 import type { Config } from '../../config/options.ts';
+import { stepCommand } from '../../config/suggestions.ts';
 import { installedUnitOf, SERVICE_USER } from '../../config/systemd.ts';
 import { isBucket } from '../../history/archive/stores/open-store.ts';
 import type { ArchiveFacts } from '../../init/facts.ts';
@@ -28,7 +29,7 @@ export function keySteps(archive: ArchiveFacts | undefined, config: Config, out:
   const identity = config.archiveUnencrypted ? '' : ` --archive-identity=${key}`;
   const test = [
     'Once the archive has its first snapshot, test a restore:',
-    `  etcd-syncer check --config=${shellQuote(out)}${identity}`,
+    stepCommand('check', out) + identity,
   ];
   if (newKey === undefined) return [test];
   const move = [

@@ -1,10 +1,12 @@
 import { GATEWAY_USER } from '../../base/model/auth.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
 import type { Config } from '../../config/options.ts';
+import { stepCommand } from '../../config/suggestions.ts';
 import { installedUnitOf } from '../../config/systemd.ts';
 import type { GatewaySetup, WrittenGateway } from '../../init/gateway-files.ts';
 import type { GatewayRenewal } from '../../init/renew-gateway.ts';
 import { OPTION_PREFIXES, SIDE_NAMES } from '../../init/request.ts';
+import { details } from '../terminal/verbose.ts';
 import { signingCommands } from './init-certificates.ts';
 import type { Step } from './init-steps.ts';
 
@@ -24,20 +26,19 @@ export function gatewaySteps(gateway: GatewaySetup, config: Config): Step[] {
     ];
   const { file, fileList, listenAddr } = gateway;
   const unit = installedUnitOf(config.config, 'etcd-syncer-gateway');
-  const clients = `Clients of ${listenAddr} then follow the primary:`;
+  const commands = unit
+    ? [
+        `  tar -cPT ${shellQuote(fileList)} | ssh HOST tar -xP`,
+        `  ssh HOST systemctl enable --now ${unit}`,
+      ]
+    : [stepCommand('gateway', file)];
   return [
     ...certificateSteps(gateway, config),
     ...loginSteps(gateway, config),
-    unit
-      ? [
-          `Start a gateway on each application's host, which needs the package too. ${clients}`,
-          `  tar -cPT ${shellQuote(fileList)} | ssh HOST tar -xP`,
-          `  ssh HOST systemctl enable --now ${unit}`,
-        ]
-      : [
-          `Start a gateway, here or on any host that has the files listed in ${fileList}. ${clients}`,
-          `  etcd-syncer gateway --config=${shellQuote(file)}`,
-        ],
+    [
+      `Start a gateway at ${listenAddr}, with the files listed in ${fileList}.`,
+      ...details(...commands),
+    ],
   ];
 }
 

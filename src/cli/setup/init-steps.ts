@@ -2,12 +2,14 @@ import { basename, dirname, join } from 'node:path';
 import type { Finding } from '../../base/errors/finding.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
 import type { Config } from '../../config/options.ts';
+import { stepCommand } from '../../config/suggestions.ts';
 import { installedUnitOf, unitOf } from '../../config/systemd.ts';
 import type { Destination, Promotion } from '../../init/facts.ts';
 import type { Kit } from '../../init/kit-files.ts';
 import { KIT_CONFIG } from '../../init/kit-plan.ts';
 import { modeOf } from '../modes.ts';
 import { item, type Line } from '../terminal/print.ts';
+import { details } from '../terminal/verbose.ts';
 
 /* The numbered steps with which `init` ends. They follow docs/2-set-up/standby.md. */
 
@@ -35,7 +37,7 @@ export function startSteps(
   out: string,
 ): Step[] {
   const errors = findings.filter(({ state }) => state === 'error');
-  const command = (name: string): string => `  etcd-syncer ${name} --config=${shellQuote(out)}`;
+  const command = (name: string): string => stepCommand(name, out);
   const condition = findings.some(({ code }) => code === 'SEAT_PROMOTED')
     ? ", but only if the manager named above does not control the primary's members"
     : '';
@@ -48,7 +50,7 @@ export function startSteps(
   if (errors.some(({ code }) => code === 'SOURCE_CLUSTER_MISMATCH'))
     return [
       [
-        "The data directory is another pair's. If that pair has ended, empty it and check again:",
+        "The data directory is another pair's. Set another data-dir in the file. Only if that pair has ended, empty it instead, and check again:",
         `  etcd-syncer reset --data-dir=${shellQuote(dataDir.path)}`,
         command('preflight'),
       ],
@@ -76,7 +78,7 @@ export function failbackStep({ primary }: Promotion, out: string): Step {
       : `The cluster at --${primary}-endpoints has been promoted, and is the primary now.`;
   return [
     `${roles} Leave the endpoints as they are. This says how to get a standby again:`,
-    `  etcd-syncer status --config=${shellQuote(out)}`,
+    stepCommand('status', out),
   ];
 }
 
@@ -87,9 +89,11 @@ export function kitStep({ folder, isBoundToHost }: Kit, out: string): Step {
     ? ' There, replace its *-peer.crt and *-peer.key with a peer certificate that is valid for that host.'
     : '';
   return [
-    `Copy the emergency kit to a host at each site, and test it there.${caveat}`,
-    `  scp -rp ${shellQuote(folder)} HOST:${unit ? `${dirname(folder)}/` : ''}`,
-    `  ssh HOST etcd-syncer status --config=${config}`,
-    ...(unit ? [`  ssh HOST systemctl enable --now ${unit}.timer`] : []),
+    `Copy the emergency kit, ${folder}, to a host at each site, and test it there.${caveat}`,
+    ...details(
+      `  scp -rp ${shellQuote(folder)} HOST:${unit ? `${dirname(folder)}/` : ''}`,
+      `  ssh HOST etcd-syncer status --config=${config}`,
+      ...(unit ? [`  ssh HOST systemctl enable --now ${unit}.timer`] : []),
+    ),
   ];
 }

@@ -102,7 +102,7 @@ async function showStatus() {
       text: 'etcd-syncer is not responding',
       detail: `Last response at ${timeOf(lastResponseMs)}${last}.${reason}`,
       action:
-        'Check that the process is running (`systemctl status etcd-syncer` or `kubectl get pods`), and any tunnel to it. If it has exited, the last line of its log has the error code.',
+        'Check that the process is running (`systemctl status "etcd-syncer*"` or `kubectl get pods`), and any tunnel to it. If it has exited, the last line of its log has the error code.',
     });
     renderNoResponse();
     setText('phase', 'no response');

@@ -1,0 +1,70 @@
+import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { type GivenFlags, loadConfig } from '../../src/config/load.ts';
+import { findFreePorts } from '../../src/init/host.ts';
+import { readNeighbors, refuseShared, reservedPorts } from '../../src/init/neighbors.ts';
+
+function setUp() {
+  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-neighbors-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  mkdirSync(join(dir, 'named'));
+  const write = (file: string, ...lines: string[]): void =>
+    writeFileSync(join(dir, file), ['source-endpoints: [http://a:2379]', ...lines].join('\n'));
+  const read = () =>
+    readNeighbors(join(dir, 'own.yaml'), { ETCD_SYNCER_SEARCH_ROOT: join(dir, 'named') });
+  return { dir, write, read, ports: () => reservedPorts(read()).sort((a, b) => a - b) };
+}
+
+test('named configurations and the files beside --out reserve the ports that they would use', () => {
+  const { write, ports } = setUp();
+  write('named/replica.yaml', 'mode: replica', 'virtual-member-ports: 3001-3004');
+  write('named/replica.gateway.yaml', 'metrics-addr: 0.0.0.0:9400');
+  write(
+    'watch.yml',
+    'source: watch',
+    'listen-peer-urls: http://[::1]:7',
+    'http-listen: "[::1]:9390"',
+  );
+  expect(ports()).toEqual([2390, 3001, 3002, 3003, 3004, 9380, 9390, 9400, 23_790]);
+});
+
+test("a configuration's own files, the sample and other YAML files reserve nothing", () => {
+  const { dir, write, read } = setUp();
+  write('own.yaml');
+  write('own.gateway.yaml');
+  copyFileSync('deploy/systemd/config.yaml', join(dir, 'named/config.yaml'));
+  writeFileSync(join(dir, 'compose.yaml'), 'services: {}\n');
+  expect(read()).toEqual({ files: [], warnings: [] });
+});
+
+test('a neighbor that cannot be read is reported, and the others still count', () => {
+  const { dir, write, read, ports } = setUp();
+  write('named/typo.yaml', 'http-lisen: 127.0.0.1:9381');
+  mkdirSync(join(dir, 'unreadable.yaml'));
+  write('good.yaml');
+  expect(read().warnings).toEqual([
+    expect.stringContaining(`could not read ${dir}/named/typo.yaml`),
+    expect.stringContaining(`could not read ${dir}/unreadable.yaml`),
+  ]);
+  expect(ports()).toEqual([2390, 9380]);
+});
+
+test('the next port is free of forty replicas that have never run', async () => {
+  const { write, ports } = setUp();
+  for (let i = 0; i < 40; i += 1)
+    write(`named/pair${i}.yaml`, 'mode: replica', `listen-peer-urls: http://a:${2390 + 20 * i}`);
+  expect(await findFreePorts('127.0.0.1', 2390, 20, ports())).toBeGreaterThanOrEqual(3190);
+});
+
+test('two names cannot share a data directory or an archive, but instances of one pair can', () => {
+  const { write, read } = setUp();
+  write('named/a.yaml', 'name: a', 'data-dir: /srv/a', 'archive: s3://backups/a/');
+  const attempt = (flags: GivenFlags) => () => refuseShared(loadConfig(flags, {}), read());
+  expect(attempt({ name: 'b', dataDir: '/srv/a/' })).toThrow(/the data-dir of .*a\.yaml/);
+  expect(attempt({ archive: 's3://backups/a' })).toThrow(/the archive of .*a\.yaml/);
+  expect(attempt({ archive: 's3://backups/ab' })).not.toThrow();
+  expect(attempt({ archive: 's3://backups/a', archiveEndpoint: 'http://other' })).not.toThrow();
+  expect(attempt({ name: 'a', archive: 's3://backups/a' })).not.toThrow();
+});
