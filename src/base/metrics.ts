@@ -31,8 +31,10 @@ export class Metrics {
   /**
    * @param configuration the --source and --mode in use. Metrics that do not apply to it can be set
    *   but are not exported; undefined exports all.
+   * @param pair the label of every metric; undefined for an installation without a name
    */
-  constructor(configuration?: MetricScope) {
+  constructor(configuration?: MetricScope, pair?: string) {
+    if (pair !== undefined) this.#registry.setDefaultLabels({ pair });
     for (const [name, { kind, help, labels, appliesTo }] of Object.entries(METRICS)) {
       const applies = configuration === undefined || appliesTo.includes(configuration);
       const common = { name, help, labelNames: labels, registers: applies ? [this.#registry] : [] };

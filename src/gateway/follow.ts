@@ -5,6 +5,7 @@ import { resolver } from '../base/net/lookup.ts';
 import type { CertificateExpiry } from '../base/tls/certificate-expiry.ts';
 import type { Context } from '../config/context.ts';
 import { hostsOf } from '../config/hosts.ts';
+import { ownNameOf } from '../config/names.ts';
 import { captureGrpcLog } from '../etcd/client/grpc-log.ts';
 import { healthRoutes } from '../server/http/health-routes.ts';
 import { HttpServer } from '../server/http/server.ts';
@@ -36,7 +37,7 @@ export async function followPrimary(
   await using _names = await watchNames({ resolver, file: folder.addresses, hosts, logger });
 
   await using gateway = await Gateway.open(context, forwarder, lockFailure);
-  const metrics = new Metrics('gateway');
+  const metrics = new Metrics('gateway', ownNameOf(config));
   metrics.collect(() => setMetrics(metrics, gateway.status(), forwarder.stats(), gateway.expiries));
   const http = new HttpServer({ listen: metricsAddr ?? '', tls: {}, tokenFile: undefined }, logger);
   http.add(

@@ -8,6 +8,7 @@ import { latestClockMs } from '../clusters/member-clocks.ts';
 import { configurationOf } from '../config/configuration.ts';
 import type { Context, RunContext } from '../config/context.ts';
 import { configuredHosts } from '../config/hosts.ts';
+import { ownNameOf } from '../config/names.ts';
 import type { Config } from '../config/options.ts';
 import { HistoryRecorder } from '../history/record/recorder.ts';
 import { forgetLastError, lastErrorFile } from '../storage/data-dir/last-error.ts';
@@ -52,7 +53,7 @@ export class Shell {
 
   constructor({ config, environment, logger }: Context, options: ShellOptions) {
     const { currentConfig, members, errorLogger = logger } = options;
-    const metrics = new Metrics(configurationOf(config));
+    const metrics = new Metrics(configurationOf(config), ownNameOf(config));
     const errors = new ErrorLog(errorLogger, metrics);
     const retentionMs = config.historyRetention * 1_000;
     const archivedMs = config.archive === undefined ? 0 : config.archiveRetention * 1_000;

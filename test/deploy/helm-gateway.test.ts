@@ -123,12 +123,14 @@ test('the alerts use the job that Prometheus derives from the monitored Service'
   expect(find(all, 'Service', job).metadata.labels).toMatchObject(selector.matchLabels);
   expect(endpoints).toEqual([{ port: 'http', path: '/metrics', interval: '15s' }]);
   for (const { expr } of find(all, 'PrometheusRule').spec.groups[1].rules)
-    expect(new Set(expr.match(/{.*?}/g))).toEqual(new Set([`{job="${job}",namespace="standby"}`]));
+    expect(new Set(expr.match(/{[^,}]*,?[^,}]*/g))).toEqual(
+      new Set([`{job="${job}",namespace="standby"`]),
+    );
 });
 
 test.each([
-  [2, /or absent\(up{[^}]*}\)$/],
-  [0, /or absent\(up{[^}]*}\)\s+and on \(\) /],
+  [2, /or on \(job\) absent\(up{[^}]*}\)$/],
+  [0, /or on \(job\) absent\(up{[^}]*}\)\s+and on \(\) /],
 ])('with %i gateways, the alert for their absence is %s', (replicas, expr) => {
   const { groups } = find(render(withGateway({ only: true, replicas })), 'PrometheusRule').spec;
   expect(groups[0].rules[0].alert).toBe('EtcdSyncerGatewayDown');

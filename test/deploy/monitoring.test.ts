@@ -28,8 +28,8 @@ const EXTERNAL_METRICS = new Set([
   'process_resident_memory_bytes',
   'nodejs_heap_size_used_bytes',
 ]);
-/** Labels that the scrape adds. */
-const SCRAPED = ['namespace', 'job', 'instance'];
+/** Labels that the scrape adds, and `pair`, which any metric can have. */
+const SCRAPED = ['namespace', 'job', 'instance', 'pod', 'pair'];
 /** Allowed values of the labels that have a fixed set. */
 const VALUES: Readonly<Record<string, readonly string[]>> = {
   phase: PHASES,

@@ -21,6 +21,7 @@ const TOKEN =
 const FUNCTIONS = new Set([
   'absent',
   'changes',
+  'count',
   'histogram_quantile',
   'increase',
   'last_over_time',
@@ -30,6 +31,7 @@ const FUNCTIONS = new Set([
   'rate',
   'sum',
   'time',
+  'topk',
 ]);
 const GROUPING = new Set(['by', 'without', 'on', 'ignoring']);
 const BINARY = new Set([
@@ -80,6 +82,7 @@ class Parser {
     while (BINARY.has(this.#peek)) {
       this.#at += 1;
       if (GROUPING.has(this.#peek)) this.#grouping();
+      if (this.#peek === 'group_left') this.#grouping();
       this.#operand();
     }
   }

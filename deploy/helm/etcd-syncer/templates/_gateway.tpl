@@ -20,7 +20,7 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 
 {{/* The gateways' configuration file. It has only the options that they use, since a change disconnects their clients. */}}
 {{- define "gatewayConfig" -}}
-{{- $used := `^((source|dest)-(endpoints|cacert|cert|key|user|password-file)|source|mode|(checkpoint-|exclude-|dest-|no-dest-)?prefix|max-connections|log-level|log-format)$` }}
+{{- $used := `^((source|dest)-(endpoints|cacert|cert|key|user|password-file)|name|source|mode|(checkpoint-|exclude-|dest-|no-dest-)?prefix|max-connections|log-level|log-format)$` }}
 {{- $config := dict }}
 {{- range $flag, $value := include "config" . | fromYaml }}
 {{- if regexMatch $used $flag }}{{ $_ := set $config $flag $value }}{{ end }}
