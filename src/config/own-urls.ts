@@ -1,3 +1,4 @@
+import { isIP } from 'node:net';
 import { LOOPBACK } from '../base/util/loopback.ts';
 import type { HaConfig } from './options/ha.ts';
 import type { HttpConfig } from './options/http.ts';
@@ -53,4 +54,19 @@ export function isInstanceReachable(config: LearnerConfig & HaConfig & HttpConfi
 
 function isLoopback(url: string): boolean {
   return URL.canParse(url) && LOOPBACK.test(new URL(url).hostname);
+}
+
+/**
+ * Returns the options for a learner that has these URLs. A host's own name often resolves to a
+ * loopback address there, so a name is only advertised.
+ */
+export function peerOptionsFor(urls: readonly string[]): {
+  readonly listenPeerUrls: string[];
+  readonly initialAdvertisePeerUrls?: string[];
+} {
+  const isAddress = (url: string): boolean =>
+    isLoopback(url) || url.includes('[') || isIP(new URL(url).hostname) !== 0;
+  if (urls.every(isAddress)) return { listenPeerUrls: [...urls] };
+  const wildcards = urls.map(url => url.replace(/\/\/.*:/, '//0.0.0.0:'));
+  return { listenPeerUrls: [...new Set(wildcards)], initialAdvertisePeerUrls: [...urls] };
 }

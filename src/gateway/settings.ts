@@ -1,6 +1,6 @@
-import { networkInterfaces } from 'node:os';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { resolver } from '../base/net/lookup.ts';
+import { localAddresses } from '../base/net/own-host.ts';
 import { LOOPBACK } from '../base/util/loopback.ts';
 import type { Context } from '../config/context.ts';
 import { loadLogin, type OptionPrefix, otherLoginOf } from '../config/load.ts';
@@ -76,10 +76,6 @@ export async function refuseOwnAddress(
   if (!(bound.includes(address) || (isWildcard && LOOPBACK.test(address)))) return;
   const text = `${url} is this gateway's --listen-addr: list the cluster's members instead`;
   throw new SyncerError('CONFIG_INVALID', text);
-}
-
-export function localAddresses(): readonly string[] {
-  return Object.values(networkInterfaces()).flatMap((all = []) => all.map(each => each.address));
 }
 
 export function unusable(flag: string): (cause: unknown) => never {

@@ -3,8 +3,8 @@ import type { TokenKind } from '../client-apps/survey/tokens.ts';
 import type { PrimaryRecord } from '../clusters/primary/record.ts';
 import type { OptionPrefix } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
-import type { CopierStatus } from '../promotion/copier-status.ts';
 import type { WriteRate } from '../preflight/write-rate.ts';
+import type { CopierStatus } from '../promotion/copier-status.ts';
 import type { Identity, IdentityName } from './certificates.ts';
 import type { Reach } from './endpoints.ts';
 import type { Settings } from './request.ts';
@@ -27,6 +27,8 @@ export interface Cluster extends Reach {
   readonly isStandby: boolean;
   /** True if it has a learner, which is how a standby follows it. */
   readonly hasStandby?: boolean;
+  /** The peer URLs of its learners. */
+  readonly slotUrls?: readonly string[];
   readonly hasAuth: boolean;
   /** True if the user for gateways exists, as it does when a second instance is set up. */
   readonly hasGatewayUser?: boolean;
@@ -108,6 +110,8 @@ export interface CommonFacts extends BaseFacts {
 /** What is known with every etcd source. */
 export interface SourceFacts extends BaseFacts {
   readonly source: Source;
+  /** Those of a learner that the primary already has for this service. */
+  readonly learnerUrls?: readonly string[] | undefined;
   /** True if a plan with a learner has failed, because the primary accepts no more of them. */
   readonly isLearnerSlotTaken?: boolean;
 }
@@ -117,6 +121,16 @@ export interface Facts extends SourceFacts {
   readonly dest: Destination;
   /** Why a plan for replica mode has failed its checks. */
   readonly replicaFailure?: string;
+}
+
+/** Returns the URLs of the learner to use, unless the operator has chosen others, or a watch. */
+export function addedLearnerOf({
+  given,
+  config,
+  learnerUrls,
+}: SourceFacts): readonly string[] | undefined {
+  const isGiven = (given.listenPeerUrls ?? given.initialAdvertisePeerUrls) !== undefined;
+  return isGiven || config.source !== 'raft' ? undefined : learnerUrls;
 }
 
 export function isPair(facts: SourceFacts): facts is Facts {

@@ -31,7 +31,7 @@ export async function findFreePorts(
   throw new SyncerError('CONFIG_INVALID', text);
 }
 
-async function isFree(host: string, port: number): Promise<boolean> {
+export async function isFree(host: string, port: number): Promise<boolean> {
   const server = createServer(socket => socket.destroy());
   try {
     await listenOn(server, host, port);

@@ -16,6 +16,7 @@ import { dropInOf, installedUnitOf } from '../config/systemd.ts';
 import { isWildcard } from '../config/values.ts';
 import { portOf } from '../config/virtual-urls.ts';
 import { DataDir } from '../storage/data-dir/data-dir.ts';
+import { findAddedLearner, refuseUncertifiedLearner } from './added-learner.ts';
 import { prepareArchive } from './archive.ts';
 import { archiveAccess } from './archive-access.ts';
 import {
@@ -133,7 +134,11 @@ export async function initialize(options: InitOptions): Promise<Outcome> {
   const hasStandby = config.destEndpoints.length > 0;
   const dest = hasStandby ? await surveyDestination(context, source, isNewPair) : undefined;
   const host = await surveyHost(placed, config, given, source, dest ?? NO_MEMBERS);
-  const surveyed = { given, config, source, dest, host, identities: clients };
+  const learnerUrls = source.hasStandby
+    ? await findAddedLearner({ ...context, config: { ...config, dataDir } }, out)
+    : undefined;
+  const surveyed = { given, config, source, dest, host, learnerUrls, identities: clients };
+  refuseUncertifiedLearner(surveyed, hosts);
   const identities = await withPeerIdentities(options, surveyed, hosts, files);
   const peerRequests = keepRequests(flags, identities, files);
   if (peerRequests !== undefined) return peerRequests;

@@ -5,6 +5,7 @@ import { LOOPBACK } from '../base/util/loopback.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
 import type { OptionPrefix } from '../config/load.ts';
 import { type Config, OPTIONS, type OptionName } from '../config/options.ts';
+import { peerOptionsFor } from '../config/own-urls.ts';
 import { isWildcard } from '../config/values.ts';
 import { portOf } from '../config/virtual-urls.ts';
 import { raisedLogSize } from '../preflight/sizing.ts';
@@ -23,6 +24,7 @@ import {
   type Reach,
 } from './endpoints.ts';
 import {
+  addedLearnerOf,
   type BaseFacts,
   type Choice,
   type Cluster,
@@ -107,7 +109,7 @@ function planArchive(facts: SourceFacts): Plan {
     ...chooseProcess(facts),
   ];
   return {
-    ...summarize([...main, ...logSize]),
+    ...summarize([...main, ...(hasLearner ? describeAddedLearner(facts) : []), ...logSize]),
     choices: withGiven(choices, given),
     hasLearner,
     isTentative: false,
@@ -164,7 +166,12 @@ function planPair(facts: Facts): Plan {
     STAY_UP,
   ];
   return {
-    ...summarize([...main, ...otherPairs, ...logSize]),
+    ...summarize([
+      ...main,
+      ...(hasLearner ? describeAddedLearner(facts) : []),
+      ...otherPairs,
+      ...logSize,
+    ]),
     choices: withGiven(choices, given),
     hasLearner,
     isTentative,
@@ -312,7 +319,8 @@ function findLearnerObstacle({
   if (manager !== undefined) return `the primary is managed by ${manager}`;
   // If the standby has keys, the learner may be that of this pair's lost host, and should be removed.
   const mayWatch = !dest || (dest.contents?.hasKeys === false && !source.contents?.isKubernetes);
-  if (isLearnerSlotTaken && mayWatch) return "another learner occupies the primary's learner slot";
+  if (isLearnerSlotTaken && mayWatch)
+    return `another learner occupies the primary's learner slot, at ${source.slotUrls?.join()}`;
   if (config.sourcePeers.length > 0) return undefined;
   if (peerUrlsOf(source).length === 0) return 'the primary is a proxy, which lists no peer URLs';
   return hasOnlyLocalPeers(source, config.sourceEndpoints)
@@ -403,6 +411,12 @@ export function chooseLimits({ dest, config }: CommonFacts): Choice[] {
   return differing.length === 0 ? [] : [{ reason: "The standby's limits, as measured.", settings }];
 }
 
+function describeAddedLearner(facts: SourceFacts): Choice[] {
+  const urls = addedLearnerOf(facts);
+  const reason = `It uses the learner that the primary already has at ${urls?.join()}.`;
+  return urls === undefined ? [] : [{ reason, settings: {} }];
+}
+
 function chooseLearner(facts: SourceFacts, isReplica: boolean): Choice[] {
   const { config, source, dest, identities } = facts;
   const own = hasPeerTls(source) ? (identities['source-peer'] ?? identities.source) : undefined;
@@ -451,14 +465,18 @@ function chooseAddress(facts: SourceFacts, isReplica: boolean, scheme: string): 
   const { given, config, host, source, dest } = facts;
   const [advertised] = config.initialAdvertisePeerUrls;
   const listened = given.listenPeerUrls === undefined ? undefined : config.listenPeerUrls[0];
-  const port = portOf(listened ?? advertised ?? `:${host.peerPort}`);
+  const added = addedLearnerOf(facts);
+  const port = portOf(added?.[0] ?? listened ?? advertised ?? `:${host.peerPort}`);
   const size = Math.max(source.members.length, dest?.members.length ?? 0);
   const needsPorts = isReplica && size > DEFAULT_MAX_MEMBERS;
   const common = {
     join: true,
     ...(needsPorts && { virtualMemberPorts: `${port + 1}-${port + 2 * size + 2}` }),
   };
-  const joins = 'etcd-syncer adds itself to the primary as a learner';
+  const joins = 'etcd-syncer adds itself to the primary as a learner, unless it is one already';
+  // The same in both cases, so that a repeated `init` writes the same file.
+  const reason = `${joins}. The members connect to this address. Behind NAT, set initial-advertise-peer-urls.`;
+  if (added !== undefined) return { reason, settings: { ...common, ...peerOptionsFor(added) } };
   if (advertised !== undefined || (listened !== undefined && !isWildcard(listened))) {
     // The given address may be translated, or move between hosts.
     const listenPeerUrls = [`${new URL(listened ?? advertised ?? '').protocol}//0.0.0.0:${port}`];
@@ -473,7 +491,7 @@ function chooseAddress(facts: SourceFacts, isReplica: boolean, scheme: string): 
   const protocol = listened === undefined ? `${scheme}:` : new URL(listened).protocol;
   const url = `${protocol}//${isIPv6(address) ? `[${address}]` : address}:${port}`;
   return {
-    reason: `${joins}, at this host's address on the route to the members. Behind NAT, set initial-advertise-peer-urls.`,
+    reason,
     settings: { ...common, [listened ? 'initialAdvertisePeerUrls' : 'listenPeerUrls']: [url] },
   };
 }

@@ -1,14 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { hasKubernetesKeys, KUBERNETES_PREFIX } from '../client-apps/kubernetes.ts';
-import { detectManager } from '../client-apps/manager.ts';
-import { surveyClients } from '../client-apps/survey/survey.ts';
-import { readTokenKind } from '../client-apps/survey/tokens.ts';
 import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import { GATEWAY_USER, NEW_AUTH_STATE } from '../base/model/auth.ts';
 import type { ByteString } from '../base/model/bytes.ts';
 import { FROM_KEY } from '../base/model/ranges.ts';
 import { isVirtual } from '../base/model/virtual-members.ts';
+import { hasKubernetesKeys, KUBERNETES_PREFIX } from '../client-apps/kubernetes.ts';
+import { detectManager } from '../client-apps/manager.ts';
+import { surveyClients } from '../client-apps/survey/survey.ts';
+import { readTokenKind } from '../client-apps/survey/tokens.ts';
 import { destinationCluster, sourceCluster } from '../clusters/cluster.ts';
 import { OtherPairsReader } from '../clusters/primary/other-pairs.ts';
 import type { Context } from '../config/context.ts';
@@ -26,8 +26,8 @@ import { maxRequestBytes, maxTxnOps } from '../etcd/client/request-limits.ts';
 import { listMembers } from '../learner/membership/source-members.ts';
 import { checkDestinationContents } from '../mirror/preflight/destination.ts';
 import { resolveAutoPrefixes } from '../mirror/sources/watch/auto-prefixes.ts';
-import { identifyEnsemble } from '../mirror/sources/zookeeper/open-zookeeper.ts';
 import { zookeeperPreflight } from '../mirror/sources/zookeeper/ensemble-checks.ts';
+import { identifyEnsemble } from '../mirror/sources/zookeeper/open-zookeeper.ts';
 import { hasOtherTenants } from '../mirror/writer/auth/other-tenants.ts';
 import { measureWriteRate, type WriteRate } from '../preflight/write-rate.ts';
 import { EMPTY_REVISION } from '../replica/core/adoption-guards.ts';
@@ -223,8 +223,14 @@ async function surveyCluster(client: EtcdClient, config: Config): Promise<Cluste
   // A proxy answers that request itself, and leaves the ID out.
   const clusterId =
     view.clusterId || toId((await unlessDenied(client.status()))?.header?.cluster_id);
-  const hasStandby = view.members.some(member => member.isLearner && !isVirtual(member));
-  const cluster = { clusterId, members, isStandby: view.members.some(isVirtual), hasStandby };
+  const learners = view.members.filter(member => member.isLearner && !isVirtual(member));
+  const cluster = {
+    clusterId,
+    members,
+    isStandby: view.members.some(isVirtual),
+    hasStandby: learners.length > 0,
+    slotUrls: learners.flatMap(({ peerUrls }) => peerUrls),
+  };
   // A standby may have no leader, so the other requests could time out.
   if (cluster.isStandby) return { ...cluster, hasAuth: false };
   if (!(await hasAuth(client)))

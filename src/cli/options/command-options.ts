@@ -28,6 +28,7 @@ import { effectOf } from './effects.ts';
 import { isKitFile } from './kit-file.ts';
 import { refuseWithoutStandby } from './needs-standby.ts';
 import { configureOptionHelp, describeOption } from './option-help.ts';
+import { useOwnLearner } from './own-learner.ts';
 
 /** A command's parsed flags. Many commands have these three, with the same meaning. */
 export interface Flags extends Record<string, unknown> {
@@ -49,6 +50,8 @@ export function addOptions(commander: Commander, command: Command): Commander {
   commander.hook('preAction', () => addFoundOptions(commander));
   commander.hook('preAction', () => checkDirectory(commander));
   commander.hook('preAction', () => refuseWithoutStandby(commander));
+  const usesLearner: readonly Command[] = OPTIONS.listenPeerUrls.commands;
+  if (usesLearner.includes(command)) commander.hook('preAction', () => useOwnLearner(commander));
   return commander;
 }
 
@@ -90,7 +93,9 @@ function dropFlags(commander: Commander, names: readonly OptionName[]): void {
   if (given.length === 0) return;
   for (const name of given) commander.setOptionValue(name, undefined);
   const flags = given.map(name => `--${OPTIONS[name].flag}`).join(', ');
-  commander.configureOutput().writeErr?.(`warning: this command ignores ${flags}\n`);
+  const isForMetrics = commander.name() === 'run' && given.includes('metricsAddr');
+  const hint = isForMetrics ? '; the service has its metrics at --http-listen' : '';
+  commander.configureOutput().writeErr?.(`warning: this command ignores ${flags}${hint}\n`);
 }
 
 const KIT_COMMAND = /`etcd-syncer (fence|[^`\n]*(--standby-only|--saved=)[^`\n]*)`/g;

@@ -3,7 +3,8 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { parseBoolean } from '../../config/values.ts';
 
 const PER_CLUSTER = 'each cluster has its own flag';
-/** etcdctl flags that users type out of habit, each with a hint on what to use instead. */
+const NO_MEMBER_LIST = 'etcd-syncer reads the members from --source-endpoints, so omit it';
+/** Flags of etcdctl and etcd that users type out of habit, each with a hint on what to use instead. */
 const ETCDCTL_FLAG_HINTS: ReadonlyMap<string, string> = new Map(
   Object.entries({
     '--endpoints': `${PER_CLUSTER}: --source-endpoints and --dest-endpoints`,
@@ -16,6 +17,9 @@ const ETCDCTL_FLAG_HINTS: ReadonlyMap<string, string> = new Map(
     '--insecure-skip-tls-verify':
       'certificates are always verified: pass their CAs with --source-cacert and --dest-cacert',
     '--discovery-srv': 'list the client URLs in --source-endpoints and --dest-endpoints',
+    '--initial-cluster': NO_MEMBER_LIST,
+    '--initial-cluster-state': NO_MEMBER_LIST,
+    '--listen-metrics-urls': 'the service has its metrics at --http-listen=HOST:PORT',
   }),
 );
 

@@ -56,7 +56,12 @@ interface BootstrapFlags extends Flags {
 }
 
 export function bootstrapCommand(parent: Command): void {
-  addOptions(parent.command('bootstrap'), 'bootstrap')
+  const command = parent.command('bootstrap').allowExcessArguments();
+  command.hook('preAction', () => {
+    const text = 'bootstrap takes no argument: name a snapshot with --snapshot=FILE';
+    if (command.args.length > 0) throw new SyncerError('CONFIG_INVALID', text);
+  });
+  addOptions(command, 'bootstrap')
     .description('seed a standby from a snapshot, or build the database file for a new one')
     .option('--snapshot <file>', BACKUP_HELP)
     .option(

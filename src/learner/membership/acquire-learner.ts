@@ -49,6 +49,7 @@ export async function acquireLearner(
     advertiseUrls: advertiseUrls(config),
     name: config.name,
     join: config.join,
+    maxLearners: config.sourceMaxLearners,
     isReplacement: isTakeover || isFailback || storedIdentity !== undefined,
     beforeAdding: async (clusterId: bigint) => {
       if (

@@ -12,7 +12,7 @@ import { formatId } from '../../transport/peer-http.ts';
 import { joinSource, requireReachableMember } from './join-source.ts';
 import { refuseEtcdServer } from './learner-plan.ts';
 import { detectPeerUrlMismatch } from './peer-url-mismatch.ts';
-import { addCommand, listMembers, notListed, ownMember } from './source-members.ts';
+import { adviseAdding, listMembers, notListed, ownMember } from './source-members.ts';
 
 /*
  * Finds etcd-syncer's learner among the source's members by its peer URL, or adds it. A
@@ -44,6 +44,8 @@ export interface FindLearnerOptions {
   readonly advertiseUrls: readonly string[];
   readonly name: string;
   readonly join: boolean;
+  /** How many learners the source allows; 1 by default. */
+  readonly maxLearners?: number;
   /** True if a standby already depends on the learner, which then does not wait for every member. */
   readonly isReplacement?: boolean;
   /** Called with the cluster ID before a learner is added to the source. Rejects to prevent the addition. */
@@ -80,7 +82,7 @@ export async function findLearner(options: FindLearnerOptions): Promise<LearnerM
   if (listed !== undefined) return listed;
   const isListed = await verifySameCluster(options, views);
   if (isListed || options.memberId !== undefined) throw notListed();
-  if (!options.join || source === undefined) throw learnerMissing(options);
+  if (!options.join || source === undefined) throw learnerMissing(options, views);
   if (!options.isReplacement && views.every(isReplicaStandby)) {
     const text =
       'the source is a standby in replica mode, which cannot feed a second etcd-syncer through raft: use --source=watch';
@@ -275,13 +277,12 @@ export async function peersOf({
   }
 }
 
-function learnerMissing({ name, advertiseUrls, source }: FindLearnerOptions): SyncerError {
-  const command = addCommand(name, advertiseUrls, source && [source.endpoint]);
-  return new SyncerError(
-    'SEAT_MISSING',
-    `the primary has no member with this instance's peer URL; run: ${command}`,
-    {
-      command,
-    },
-  );
+function learnerMissing(
+  { name, advertiseUrls: peerUrls, source, maxLearners = 1 }: FindLearnerOptions,
+  [view]: readonly ClusterView[],
+): SyncerError {
+  const [endpoints, members] = [source ? [source.endpoint] : [], view?.members ?? []];
+  const { text, details } = adviseAdding({ name, peerUrls, endpoints, members, maxLearners });
+  const problem = "the primary has no member with this instance's peer URL";
+  return new SyncerError('SEAT_MISSING', `${problem}; ${text}`, details);
 }

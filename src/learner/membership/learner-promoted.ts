@@ -1,12 +1,12 @@
-import { detectManager } from '../../client-apps/manager.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
+import { detectManager } from '../../client-apps/manager.ts';
 import { ownEndpoints } from '../../clusters/identity.ts';
 import type { LearnerConfig } from '../../config/options/learner.ts';
 import type { ProgramConfig } from '../../config/options/program.ts';
 import type { SourceConfig } from '../../config/options/source.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { addCommand } from './source-members.ts';
+import { adviseAdding, listMembers } from './source-members.ts';
 
 /**
  * Builds the error that explains why a learner that was promoted to voter is not replaced, and how
@@ -23,7 +23,19 @@ export async function promotedLearnerError(
     manager === undefined
       ? 'Either `member promote` was run, or a cluster manager such as k3s, RKE2 or an operator promotes every learner'
       : `The primary appears to be managed by ${manager}`;
-  const command = addCommand(config.name, advertiseUrls(config), ownEndpoints('source', config));
-  const text = `learner ${memberId.toString(16)} was promoted to voter and has removed itself from the primary; --join will not add another. ${cause}. Once learners are no longer promoted, run: ${command}`;
-  return new SyncerError('SEAT_PROMOTED', text, { command });
+  // Without a list, the slot is most likely free, because this learner has just left it.
+  const view =
+    source && (await listMembers(source, { linearizable: false }).catch(() => undefined));
+  const { text: advice, details } = adviseAdding({
+    name: config.name,
+    peerUrls: advertiseUrls(config),
+    endpoints: ownEndpoints('source', config),
+    members: view?.members.filter(({ id }) => id !== memberId) ?? [],
+    maxLearners: config.sourceMaxLearners,
+  });
+  const next = details.command
+    ? `Once learners are no longer promoted, ${advice}`
+    : `Now ${advice}`;
+  const text = `learner ${memberId.toString(16)} was promoted to voter and has removed itself from the primary; --join will not add another. ${cause}. ${next}`;
+  return new SyncerError('SEAT_PROMOTED', text, details);
 }

@@ -45,17 +45,40 @@ function canonical(url: string): string {
   return URL.canParse(url) ? new URL(url).href : url;
 }
 
+export interface Addition {
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  readonly endpoints: readonly string[];
+  /** The source's members. */
+  readonly members: readonly Member[];
+  readonly maxLearners: number;
+}
+
 /**
- * Returns the command that adds the learner manually. It includes --endpoints, because etcdctl on
- * this host may default to the standby.
+ * Says how to get a learner without --join. There is a command only if etcd would accept it. That
+ * includes --endpoints, because etcdctl on this host may default to the standby.
  */
-export function addCommand(
-  name: string,
-  peerUrls: readonly string[],
-  endpoints: readonly string[] = [],
-): string {
+export function adviseAdding(addition: Addition): { text: string; details: { command?: string } } {
+  const { name, peerUrls, endpoints, members, maxLearners } = addition;
+  const occupant = describeOccupant(members, maxLearners);
+  if (occupant !== undefined) return { text: occupant, details: {} };
   const where = endpoints.length === 0 ? '' : ` --endpoints=${endpoints.join(',')}`;
-  return `etcdctl member add ${name} --learner --peer-urls=${peerUrls.join(',')}${where}`;
+  const command = `etcdctl member add ${name} --learner --peer-urls=${peerUrls.join(',')}${where}`;
+  return { text: `run: ${command}`, details: { command } };
+}
+
+/** Returns undefined if the source has a free learner slot. */
+export function describeOccupant(
+  members: readonly Member[],
+  maxLearners: number,
+): string | undefined {
+  const learners = members.filter(({ isLearner }) => isLearner);
+  const [first] = learners;
+  if (first === undefined || learners.length < maxLearners) return undefined;
+  const occupies = `learner ${first.id.toString(16)} (${first.peerUrls.join(',')}) occupies the primary's learner slot`;
+  return first.name === ''
+    ? `${occupies}. If it was added for this instance, use its URL in --listen-peer-urls and any --initial-advertise-peer-urls`
+    : `${occupies}. Promote or remove that etcd server first`;
 }
 
 /** Lists the members through the client API. A grpc-proxy lists only itself, so it is the last resort. */
@@ -101,7 +124,7 @@ export async function slotTaken(source: EtcdClient, cause: SyncerError): Promise
   if (learner === undefined) return cause;
   const id = learner.id.toString(16);
   const remove = `etcdctl member remove ${id} --endpoints=${source.endpoints.join(',')}`;
-  const text = `learner ${id} (${learner.peerUrls.join(',')}) occupies the primary's learner slot. If it belongs to an etcd-syncer that is no longer in use, run: \`${remove}\``;
+  const text = `${describeOccupant(members, 1)}. If it is no longer in use, run: \`${remove}\``;
   return new SyncerError('SEAT_SLOT_TAKEN', text, cause.details, { cause });
 }
 

@@ -1,9 +1,9 @@
-import { detectManager } from '../../client-apps/manager.ts';
 import { isSourceAccessDenied } from '../../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { type Finding, failed, ok, skipped, warning } from '../../base/errors/finding.ts';
 import { ROOT } from '../../base/model/auth.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { detectManager } from '../../client-apps/manager.ts';
 import { ownEndpoints } from '../../clusters/identity.ts';
 import type { HaConfig } from '../../config/options/ha.ts';
 import type { LearnerConfig } from '../../config/options/learner.ts';
@@ -17,7 +17,7 @@ import type { ClusterView } from '../../transport/discovery.ts';
 import { findCluster, verifySameCluster } from '../membership/learner-member.ts';
 import { refuseEtcdServer } from '../membership/learner-plan.ts';
 import { requireKnownLearner, type SourceAccess } from '../membership/source-access.ts';
-import { addCommand, ownMember } from '../membership/source-members.ts';
+import { adviseAdding, describeOccupant, ownMember } from '../membership/source-members.ts';
 
 /*
  * The individual checks that `preflight` runs against a source before a learner joins it. Each
@@ -63,18 +63,25 @@ export function checkLearner(
       ? ok(check, text)
       : failed(check, 'SEAT_PROMOTED', `${text} and is a voting member`);
   }
-  const learners = members.filter(({ isLearner }) => isLearner);
-  if (learners.length >= config.sourceMaxLearners) {
-    const [other] = learners;
-    const text = `the primary has no free learner slot (--source=watch needs none): it is used by ${other?.id.toString(16)} at ${other?.peerUrls.join(', ')}`;
+  const occupant = describeOccupant(members, config.sourceMaxLearners);
+  if (occupant !== undefined) {
     // With --ha, the active instance may hold the slot under its own URL.
-    if (config.ha) return skipped(check, `${text}, which may be the active instance`);
-    return failed(check, 'SEAT_SLOT_TAKEN', text);
+    if (!config.ha)
+      return failed(check, 'SEAT_SLOT_TAKEN', `${occupant}. --source=watch needs no slot`);
+    const used = members.flatMap(({ isLearner, peerUrls }) => (isLearner ? peerUrls : []));
+    const text = `the primary's learner slot is used at ${used.join(', ')}, which may be the active instance`;
+    return skipped(check, text);
   }
   if (config.join)
     return ok(check, 'the primary has a free learner slot; --join will add the learner');
-  const command = addCommand(config.name, urls, ownEndpoints('source', config));
-  return failed(check, 'SEAT_MISSING', `no member has this instance's peer URL; run: ${command}`);
+  const { text } = adviseAdding({
+    name: config.name,
+    peerUrls: urls,
+    endpoints: ownEndpoints('source', config),
+    members,
+    maxLearners: config.sourceMaxLearners,
+  });
+  return failed(check, 'SEAT_MISSING', `no member has this instance's peer URL; ${text}`);
 }
 
 /**

@@ -28,8 +28,8 @@ interface HealthSource<Status> {
 }
 
 /**
- * Serves /livez, /readyz, /metrics and /status. They are read-only, and need credentials only for the
- * names of keys.
+ * Serves /livez, /readyz, /health, /metrics and /status. They are read-only, and need credentials only
+ * for the names of keys.
  */
 export function healthRoutes<Status>(
   metrics: Metrics,
@@ -55,6 +55,17 @@ export function healthRoutes<Status>(
         const text = ready ? 'ok' : health.reason();
         const shown = ready || caller.isOperator() ? text : hideNames(text);
         replyText(response, ready ? 200 : 503, `${shown}\n`);
+      },
+    },
+    {
+      // Readiness in etcd's format, for probes that were written for its members.
+      method: 'GET',
+      path: '/health',
+      access: 'open',
+      handle: (_, response) => {
+        const ready = health.ready();
+        const body = { health: String(ready), reason: ready ? '' : hideNames(health.reason()) };
+        replyText(response, ready ? 200 : 503, `${JSON.stringify(body)}\n`, 'application/json');
       },
     },
     {

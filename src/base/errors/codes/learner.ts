@@ -13,7 +13,7 @@ export const LEARNER_ERRORS = {
     what: 'etcd-syncer is not a member of the primary: no learner (non-voting member) there has its peer URL.',
     why: 'The learner was never added, or was added with a URL other than the one in --initial-advertise-peer-urls.',
     action:
-      'Start etcd-syncer with --join, which adds the learner. To add it yourself instead, run the `etcdctl member add` command in the message, then start etcd-syncer. If the primary answers "too many learner members", run `etcd-syncer explain SEAT_SLOT_TAKEN`.',
+      'Start etcd-syncer with --join, which adds the learner. To add it yourself instead, run the `etcdctl member add` command in the message, then start etcd-syncer. If the message names another learner instead, use its URL if it was added for this instance, and otherwise run `etcd-syncer explain SEAT_SLOT_TAKEN`.',
     effect: 'stops',
     appliesTo: APPLIES.learner,
   },
@@ -59,7 +59,7 @@ export const LEARNER_ERRORS = {
     what: 'The primary cannot accept another learner (non-voting member), so etcd-syncer cannot join it.',
     why: 'etcd allows only one learner, unless --max-learners is raised (3.6 and later).',
     action:
-      'Find the existing learner with `etcdctl --endpoints=SOURCE member list`. If etcd-syncer added it under an earlier peer URL, run `etcdctl --endpoints=SOURCE member remove ID`; never promote it. If it is a new etcd server, run `etcdctl member promote ID` once it has caught up. If it must stay a learner, raise --max-learners (3.6 and later), or switch etcd-syncer to --source=watch, which needs no learner (docs/2-set-up/mirror-mode.md#the-watch-source). Then start etcd-syncer again, if it has exited.',
+      'Find the existing learner with `etcdctl --endpoints=SOURCE member list`. If you added it for this instance, use its URL in --listen-peer-urls and any --initial-advertise-peer-urls. If etcd-syncer added it under an earlier peer URL, run `etcdctl --endpoints=SOURCE member remove ID`; never promote it. If it is a new etcd server, run `etcdctl member promote ID` once it has caught up. If it must stay a learner, raise --max-learners (3.6 and later), or switch etcd-syncer to --source=watch, which needs no learner (docs/2-set-up/mirror-mode.md#the-watch-source). Then start etcd-syncer again, if it has exited.',
     effect: 'stops',
     effectText:
       'the command exits with code 3. In replica mode with --ha, an instance that has never reached the other one keeps running, and waits until that one returns or its learner is removed',
