@@ -1,3 +1,4 @@
+import { versionNumbers } from '../base/model/versions.ts';
 import type { AlarmName } from '../etcd/alarms.ts';
 
 /** What a mode knows of one cluster's servers, whether or not it is replicating. */
@@ -8,6 +9,8 @@ export interface MemberList {
   readonly endpoints: readonly string[];
   /** The etcd servers, without etcd-syncer's learner and virtual members. */
   readonly members: readonly ListedMember[];
+  /** Replica mode: the etcd versions that its members have reported to this process. */
+  readonly versions?: readonly string[] | undefined;
   /** The member ID of its leader, if that is known. */
   readonly leader?: string | undefined;
   /** Mirror mode: the ID of another cluster that responds at its endpoints, while none of its members does. */
@@ -37,4 +40,19 @@ export interface MemberLists {
 /** Returns the ID if the member's name is not known. */
 export function standbyMemberName(lists: MemberLists | undefined, id: string): string {
   return lists?.destination.members.find(member => member.id === id)?.name || id;
+}
+
+/**
+ * Says what to do if the old primary runs an older minor version than the promoted cluster, so that
+ * replica mode refuses a failback. Returns undefined otherwise, and while the versions are unknown.
+ */
+export function adviseAfterUpgrade(
+  old: readonly string[] = [],
+  promoted: readonly string[] = [],
+): string | undefined {
+  const minors = (versions: readonly string[]): number[] =>
+    versions.map(version => versionNumbers(version)[1] ?? 0);
+  const [from, to] = [Math.min(...minors(old)), Math.max(...minors(promoted))];
+  if (!(from < to)) return undefined;
+  return `The old primary runs etcd 3.${from}, so it cannot be the standby of 3.${to}. Retire it, or upgrade it before a failback. To go back to 3.${from}, see docs/3-operate/move.md#go-back-to-the-older-version.`;
 }

@@ -135,7 +135,7 @@ export class VersionCache {
   }
 }
 
-function serverVersion(body: string): string | undefined {
+export function serverVersion(body: string): string | undefined {
   try {
     const { etcdserver } = JSON.parse(body) as { etcdserver?: unknown };
     return plainVersion(etcdserver);

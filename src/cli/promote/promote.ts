@@ -21,6 +21,7 @@ import { type PromotionRequest, type PromotionStatus, withFlags } from '../../pr
 import { socketUrl } from '../../server/admin-client.ts';
 import { hasReturned } from '../../server/status/situation.ts';
 import { isReversedIn, type Status } from '../../server/status/status.ts';
+import { adviseAfterUpgrade } from '../../status/member-list.ts';
 import { forgetLastError } from '../../storage/data-dir/last-error.ts';
 import { inCurrentDirection, modeOf } from '../modes.ts';
 import { addOptions, parseClusterId, settingsOf } from '../options/command-options.ts';
@@ -42,8 +43,8 @@ import {
   confirmPlanned,
   probePrimary,
   showsServingPrimary,
-  waitIfServing,
   type WaitOptions,
+  waitIfServing,
 } from './last-chance.ts';
 import { findLayers, type Layer, optionsInEffect, optionsInFlags, type Target } from './options.ts';
 import { PromotionPrinter } from './promotion-printer.ts';
@@ -238,6 +239,8 @@ async function promote(
   try {
     const service = await verifyTarget(running, config, given, logger);
     refuseAfterReturn(service);
+    const { source, destination } = service.member_lists ?? {};
+    report.upgradeAdvice = adviseAfterUpgrade(source?.versions, destination?.versions);
     const isAtSocket = running.url === socketUrl(config.dataDir);
     const target = { ...targetOf(service), isAtSocket };
     const adjust = appliesIn('leaseLimit', target) ? withBackgroundLimit : undefined;

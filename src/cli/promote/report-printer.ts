@@ -1,7 +1,13 @@
 import { type PromotionStatus, withFlags } from '../../promotion/types.ts';
 import { type Line, print } from '../terminal/print.ts';
 import type { Screen } from '../terminal/screen.ts';
-import { closingLines, followUpLines, interimLines, rehearsalPlanLines } from './report.ts';
+import {
+  AFTER_MIGRATION,
+  closingLines,
+  followUpLines,
+  interimLines,
+  rehearsalPlanLines,
+} from './report.ts';
 
 /**
  * Prints a promotion's report, which ends with what to do next, and repeats no line. If clients can
@@ -10,6 +16,8 @@ import { closingLines, followUpLines, interimLines, rehearsalPlanLines } from '.
 export class ReportPrinter {
   /** Set once the source is known to be ZooKeeper. */
   isMigration = false;
+  /** Set if the promotion leaves an older version of etcd behind. */
+  upgradeAdvice: string | undefined;
   readonly #screen: Screen;
   readonly #printed = new Set<string>();
   readonly #flags: string[] = [];
@@ -68,7 +76,10 @@ export class ReportPrinter {
   }
 
   #printWithAdvice(status: PromotionStatus, lines: readonly Line[]): void {
-    const advice = closingLines(status, this.#hasInterim, this.isMigration);
+    const afterUpgrade =
+      this.upgradeAdvice && `Keep clients away from the old primary. ${this.upgradeAdvice}`;
+    const afterwards = this.isMigration ? AFTER_MIGRATION : afterUpgrade;
+    const advice = closingLines(status, this.#hasInterim, afterwards);
     this.#print([...lines, ...(advice.length > 0 ? ['', ...advice] : [])]);
     this.#endsWithAdvice = true;
   }

@@ -1,16 +1,16 @@
-import { describeGrace, leaseRows } from '../../client-apps/inherited-leases/report.ts';
 import { isAboutDestination, isErrorCode } from '../../base/errors/error-codes.ts';
 import { countEntriesBetween } from '../../base/model/position.ts';
 import { printable } from '../../base/util/printable.ts';
 import { formatCount, formatEntries } from '../../base/util/units.ts';
+import { describeGrace, leaseRows } from '../../client-apps/inherited-leases/report.ts';
 import { clientsToStop } from '../../clusters/primary/closed.ts';
+import { describeCopier } from '../../promotion/copier-status.ts';
 import type { PromotionIssue } from '../../promotion/issues.ts';
 import { IF_KUBERNETES, isAboutClosedRecord } from '../../promotion/issues.ts';
 import { isPromotionComplete, outcomeOf } from '../../promotion/outcome.ts';
+import type { RestartKind } from '../../promotion/restarts.ts';
 import type { PromotionRequest } from '../../promotion/types.ts';
 import { type PromotionStatus, withIgnoredOptions } from '../../promotion/types.ts';
-import type { RestartKind } from '../../promotion/restarts.ts';
-import { describeCopier } from '../../promotion/copier-status.ts';
 import { identifyCluster, nameOfSide } from '../terminal/cluster-names.ts';
 import { detail, item, type Line, printableLines } from '../terminal/print.ts';
 import { formatRestarts } from '../terminal/restart-lines.ts';
@@ -29,7 +29,7 @@ type Row = readonly [name: string, value: string | undefined];
 const REPLICATION_ENDED = 'replication has ended, so there is nothing left to promote';
 const AFTER_PROMOTION =
   'Keep clients away from the old primary. To get a standby again, see docs/4-recover/failback.md.';
-const AFTER_MIGRATION =
+export const AFTER_MIGRATION =
   'Keep clients away from ZooKeeper. To set up a standby for the new primary, see docs/2-set-up/standby.md.';
 const END_REHEARSAL = 'End the rehearsal with `etcd-syncer rehearse --end`.';
 export const REPEAT_FOR_REAL =
@@ -240,12 +240,12 @@ export function unsafePlanLines(plan: PromotionStatus): readonly Line[] {
  * Says what to do next.
  *
  * @param isReminder true if this command has already told the operator to switch clients
- * @param isMigration true if the source is ZooKeeper, which cannot become a standby
+ * @param afterwards replaces the advice to fail back, if the source cannot become a standby
  */
 export function closingLines(
   status: PromotionStatus,
   isReminder: boolean,
-  isMigration = false,
+  afterwards = AFTER_PROMOTION,
 ): readonly string[] {
   const { kind } = outcomeOf(status);
   const { complete, dry_run, error, ready, promoted_before } = status;
@@ -254,7 +254,7 @@ export function closingLines(
   if (isPromotionComplete(status))
     return isReminder
       ? [switchLine(status, true)]
-      : [isMigration ? AFTER_MIGRATION : AFTER_PROMOTION, switchLine(status, promoted_before)];
+      : [afterwards, switchLine(status, promoted_before)];
   if (kind === 'promotion')
     return [`To finish, run the same command ${dry_run ? 'without --dry-run' : 'again'}.`];
   // An interruption's message is its own advice, and a cancellation needs none.

@@ -1,17 +1,18 @@
 import { sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
-import {
-  findSeedingProblem,
-  requireCompatibleVersions,
-  versionsOf,
-} from '../member-lists/versions.ts';
+import { adviseAfterUpgrade } from '../../status/member-list.ts';
 import {
   assessMembers,
   assessQuota,
   describeProblems,
   type MemberReport,
 } from '../core/readiness.ts';
+import {
+  findSeedingProblem,
+  requireCompatibleVersions,
+  versionsOf,
+} from '../member-lists/versions.ts';
 import { ClientPorts } from '../peer/client-ports.ts';
 import type { PeerClient } from '../peer/peer-client.ts';
 import { inspectCluster } from '../readiness/member-inspector.ts';
@@ -86,7 +87,9 @@ export async function checkClusters(
     // --standby-only leaves no record of its options.
     const revisions = { revision: highest('revision'), common_revision: commonRevision };
     keepsHistory ||= await endsInSkippedRevisions(client, nextConfig.checkpointPrefix, revisions);
-    if (versions.length > 0) requireCompatibleVersions([promoted.version], versions);
+    const upgraded = adviseAfterUpgrade(versions, [promoted.version]);
+    if (upgraded !== undefined) blockers.unshift(upgraded);
+    else if (versions.length > 0) requireCompatibleVersions([promoted.version], versions);
     const hasAuth = async (): Promise<boolean> => (await client.authStatus())?.enabled === true;
     const tooOld = await findSeedingProblem(versions, hasAuth);
     if (tooOld !== undefined) blockers.push(`at the old primary, ${tooOld}`);

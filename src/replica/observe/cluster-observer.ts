@@ -10,8 +10,8 @@ import { type Cluster, destinationCluster, sourceCluster } from '../../clusters/
 import type { Context } from '../../config/context.ts';
 import { peerFilesOf, standbyFilesOf } from '../../config/load.ts';
 import { standbyAdvertiseUrls, switchoverAdvertiseUrls } from '../../config/own-urls.ts';
-import type { MemberList, MemberLists } from '../../status/member-list.ts';
 import { peersOf } from '../../learner/membership/learner-member.ts';
+import type { MemberList, MemberLists } from '../../status/member-list.ts';
 import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
 import { hasPublished } from '../member-lists/attributes.ts';
 import { hasRemoved } from '../member-lists/removals.ts';
@@ -47,6 +47,7 @@ import {
 } from './cluster-identity.ts';
 import { LateMembers } from './late-members.ts';
 import { locateStandby } from './locate-standby.ts';
+import { PolledVersions } from './polled-versions.ts';
 
 const POLL_MS = 2_000;
 /** A member that has just started serves old lists until it has replayed its log. */
@@ -76,6 +77,7 @@ export class ClusterObserver {
   /** The sides that this process has found, and not only read from the file. */
   readonly #found = new Set<ListName>();
   readonly #late: LateMembers;
+  readonly #versions = new PolledVersions();
   readonly #host: ObserverHost;
   #observed: KnownClusters = {};
   #detachedSinceMs: number | undefined;
@@ -167,6 +169,7 @@ export class ClusterObserver {
     return {
       cluster_id: clusterId?.toString(16),
       endpoints: endpoints.length > 0 ? endpoints : configuredUrls(config, side),
+      versions: this.#versions.at([...config[`${side}Peers`], ...urlsOf(members, 'peerUrls')]),
       members: members.map(({ id, name, clientUrls, peerUrls }) => {
         const asked = peerUrls.filter(url => this.#answers.has(url));
         const responds = asked.some(url => this.#answers.get(url) === clusterId);
@@ -313,6 +316,9 @@ export class ClusterObserver {
     const results = await Promise.allSettled(urls.map(url => fetchMembers(http, url)));
     const views = results.map(result => (result.status === 'fulfilled' ? result.value : undefined));
     for (const [i, url] of urls.entries()) this.#answers.set(url, views[i]?.clusterId);
+    for (const [i, url] of urls.entries())
+      if (views[i] && views[i].clusterId === this.known[side]?.clusterId)
+        void this.#versions.polled(http, url);
     if (side === 'standby' || this.#record().count > 0) {
       for (const [i, url] of urls.entries()) {
         const isKnown = views[i]?.clusterId === this.known[side]?.clusterId;

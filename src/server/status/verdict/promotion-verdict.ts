@@ -6,7 +6,11 @@ import { RETURNED } from '../../../clusters/primary/record.ts';
 import { modeFacts } from '../../../config/mode-facts.ts';
 import { describeStep, describeStepProgress } from '../../../promotion/types.ts';
 import { type Assessment, capitalize } from '../../../status/assessment.ts';
-import { type ListedMember, standbyMemberName } from '../../../status/member-list.ts';
+import {
+  adviseAfterUpgrade,
+  type ListedMember,
+  standbyMemberName,
+} from '../../../status/member-list.ts';
 import {
   describeOldSource,
   findOldSourceProblem,
@@ -351,7 +355,7 @@ function announcePromotion(status: Status): string {
 
 /** @param advice sentences that precede the step */
 function afterPromotion(status: Status, advice?: string): NextStep {
-  const { promotion, old_source, primary_record } = status;
+  const { promotion, old_source, primary_record, member_lists: lists } = status;
   const after = (text: string): string => (advice ? `${advice} ${text}` : text);
   const confirmation = primary_record && confirmationStep(primary_record);
   if (confirmation !== undefined) return confirmation;
@@ -362,6 +366,8 @@ function afterPromotion(status: Status, advice?: string): NextStep {
     };
   if (configurationIn(status) === 'zookeeper')
     return { action: 'wait', text: after(WATCH_ENSEMBLE) };
+  const upgraded = adviseAfterUpgrade(lists?.source.versions, lists?.destination.versions);
+  if (upgraded !== undefined) return { action: 'supply', needs: 'repair', text: after(upgraded) };
   if (old_source === undefined) return { action: 'wait', text: after(AWAIT_OLD_PRIMARY) };
   if (old_source.state === 'unreachable')
     return {
