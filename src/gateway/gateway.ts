@@ -8,6 +8,7 @@ import { orAborted } from '../base/util/or-aborted.ts';
 import { startRepeating } from '../base/util/pause.ts';
 import { clientFilesOf } from '../clusters/client-files.ts';
 import type { Context } from '../config/context.ts';
+import { ownNameOf } from '../config/names.ts';
 import { CertificateWatch } from './certificate-watch.ts';
 import type { Forwarder, Target } from './forwarding/forwarder.ts';
 import { isSameTarget } from './forwarding/targets.ts';
@@ -131,6 +132,7 @@ export class Gateway implements AsyncDisposable {
 
   status(): GatewayStatus {
     return buildStatus({
+      name: ownNameOf(this.#context.config),
       listenAddr: this.#context.config.listenAddr,
       route: this.#route,
       members: bySide(side => this.#readers[side].status),

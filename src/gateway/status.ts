@@ -1,7 +1,6 @@
 import type { SyncerError } from '../base/errors/errors.ts';
 import type { Side } from '../base/model/side.ts';
 import { SIDES } from '../base/model/side.ts';
-import { describePrimary, type PrimaryStatus } from '../status/primary-status.ts';
 import {
   BLANK,
   fitScreen,
@@ -17,6 +16,7 @@ import {
   type Terminal,
   wrap,
 } from '../server/status/text/text-layout.ts';
+import { describePrimary, type PrimaryStatus } from '../status/primary-status.ts';
 import type { ForwarderStats } from './forwarding/forwarder.ts';
 import { type BySide, bySide, type Memory } from './memory.ts';
 import { isTlsFailure } from './reading/member-api.ts';
@@ -49,6 +49,8 @@ export interface MemberStatus {
 }
 
 export interface GatewayStatus {
+  /** Absent for an installation without a name. */
+  readonly name?: string | undefined;
   readonly verdict: { readonly state: 'good' | 'warning' | 'bad'; readonly text: string };
   readonly gateway: {
     readonly listen_addr: string;
@@ -69,6 +71,7 @@ export interface GatewayStatus {
 }
 
 interface Facts {
+  readonly name?: string | undefined;
   readonly listenAddr: string;
   readonly route: Route;
   readonly members: BySide<readonly MemberStatus[]>;
@@ -110,6 +113,7 @@ export function buildStatus(facts: Facts): GatewayStatus {
   else verdict = { state: problems.length > 0 ? 'warning' : 'good', text: `${forwards}.` };
   const connections = { open, waiting, limit, rejected, expired };
   return {
+    name: facts.name,
     verdict,
     gateway: { listen_addr: facts.listenAddr, serving, problems, connections, clusters },
     primary_record: recordOf(memory),

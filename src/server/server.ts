@@ -3,6 +3,7 @@ import { runningTasks } from '../base/tasks.ts';
 import { required } from '../base/util/required.ts';
 import type { Context } from '../config/context.ts';
 import { hostsOf } from '../config/hosts.ts';
+import { ownNameOf } from '../config/names.ts';
 import { findOptionBlockers } from '../promotion/option-blockers.ts';
 import {
   failoverWith,
@@ -309,6 +310,7 @@ export class Server<M extends Mode = Mode> {
     const promotion = promotions.current?.status;
     const promotion_options = this.#promotionOptions(modeStatus);
     const facts = {
+      name: ownNameOf(config),
       ...common,
       checkpoint_prefix_hash: checkpointPrefixHash(config.checkpointPrefix),
       ...(promotion && { promotion }),

@@ -6,6 +6,7 @@ import { COMMIT, VERSION } from '../../base/version.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
 import { configurationOf } from '../../config/configuration.ts';
 import type { Context } from '../../config/context.ts';
+import { ownNameOf } from '../../config/names.ts';
 import { healthRoutes } from '../../server/http/health-routes.ts';
 import { Shell, type WhileLocked } from '../../server/shell.ts';
 import { exportArchive } from '../../server/status/archive.ts';
@@ -87,6 +88,7 @@ export class ArchiveService {
     const { config, history, errors } = this.#shell.context;
     const [dns, tasks, recorded] = [resolver.problems, runningTasks(), history?.status];
     const facts = {
+      name: ownNameOf(config),
       version: VERSION,
       commit: COMMIT,
       mode: 'archive',

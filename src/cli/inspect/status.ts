@@ -4,15 +4,14 @@ import {
   formatArchiveService,
   formatArchiveServiceLine,
 } from '../../archive/service/status-text.ts';
-import { actionOf, isErrorCode } from '../../base/errors/error-codes.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { printable, printableData } from '../../base/util/printable.ts';
-import { completeEtcdctl } from '../../clusters/etcdctl-commands.ts';
-import { configurationOf, isArchiveOnly } from '../../config/configuration.ts';
+import { isArchiveOnly } from '../../config/configuration.ts';
 import { contextOf } from '../../config/context.ts';
 import { modeFacts } from '../../config/mode-facts.ts';
-import type { Config } from '../../config/options.ts';
-import { isGatewayFile, startCommand } from '../../config/systemd.ts';
+import { ownNameOf } from '../../config/names.ts';
+import { type Config, OPTIONS, type OptionName } from '../../config/options.ts';
+import { isGatewayFile } from '../../config/systemd.ts';
 import {
   formatGatewayLine,
   formatGatewayStatus,
@@ -20,13 +19,13 @@ import {
   type GatewayStatus,
 } from '../../gateway/status.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
-import { archiveAsOfOption } from '../history/flags.ts';
 import type { ArchiveServiceStatus } from '../../server/status/archive-service.ts';
 import type { AssessedStatus } from '../../server/status/status.ts';
 import { formatStatus, formatStatusLine } from '../../server/status/text/status-text.ts';
-import { formatSummary } from '../../server/status/text/summary-text.ts';
+import { formatSummary, INDENT as LABEL_WIDTH } from '../../server/status/text/summary-text.ts';
 import { type Terminal, wrap } from '../../server/status/text/text-layout.ts';
-import { lastErrorFile } from '../../storage/data-dir/last-error.ts';
+import type { Verdict } from '../../status/assessment.ts';
+import { archiveAsOfOption } from '../history/flags.ts';
 import { addOptions, configOf, type Flags } from '../options/command-options.ts';
 import { isKitFile } from '../options/kit-file.ts';
 import { noStandbyError } from '../options/needs-standby.ts';
@@ -43,6 +42,9 @@ import {
 import { columnsOf } from '../terminal/print.ts';
 import { runnable } from '../terminal/runnable.ts';
 import { drawPage } from '../terminal/screen.ts';
+import { surveyHost } from './all/survey.ts';
+import { formatTable, formatTableLine } from './all/table.ts';
+import { explainSilence, type Silence } from './silence.ts';
 
 const CLEAR_ALL = '\u001b[2J';
 
@@ -50,10 +52,11 @@ const CLEAR_ALL = '\u001b[2J';
 const VERDICT_EXIT_CODES = { good: 0, warning: 1, bad: 4 } as const;
 
 const EXAMPLES = `
-Exit code 0: the process responded; 3: it did not. With --exit-code, 0: the verdict is good; 1: a warning; 4: bad.
+Exit code 0: the process responded; 3: it did not. With --exit-code or --all, 0: the verdict is good; 1: a warning; 4: bad.
 
 Examples:
   etcd-syncer status
+  etcd-syncer status --all    # a row for each configuration on this host
   etcd-syncer status --verbose
   etcd-syncer status --watch
   etcd-syncer status --config=/etc/etcd-syncer/emergency-kit/config.yaml
@@ -61,9 +64,29 @@ Examples:
   etcd-syncer status --watch --interval=10 >> status.log    # one line per update
   etcd-syncer status --json --http-url=https://10.1.0.4:9380 --http-server-ca-file=/etc/etcd-syncer/ca.crt`;
 
+/** The other options of the table would select one pair, or apply to one. */
+const WITH_ALL: readonly OptionName[] = ['logLevel', 'logFormat'];
+
+const REMOTE_SILENCE: Silence = {
+  service: 'unknown',
+  detail: '',
+  action: 'Check the address. If the service has failed, the last error in its log says why.',
+};
+
+/** One reading, in each form in which it can be shown. */
+interface Update {
+  readonly json: unknown;
+  readonly title?: string;
+  readonly page: (terminal: Terminal) => string;
+  readonly line: string;
+}
+
+type Reading = Update & Pick<Verdict, 'state'>;
+
 type AnyStatus = AssessedStatus | ArchiveServiceStatus | GatewayStatus;
 
 interface StatusFlags extends Flags {
+  readonly all?: boolean;
   readonly archiveAsOf?: number;
   readonly gateway?: boolean;
   readonly httpListen?: string;
@@ -78,6 +101,12 @@ export function statusCommand(parent: Command): void {
     .description(
       'show the status of a running etcd-syncer or gateway, of an emergency kit, or of an archive',
     )
+    .addOption(
+      new Option('--all', 'show a row for each configuration on this host').conflicts([
+        ...(Object.keys(OPTIONS) as OptionName[]).filter(name => !WITH_ALL.includes(name)),
+        ...['gateway', 'verbose', 'archiveAsOf'],
+      ]),
+    )
     .option('--json', 'print the JSON response of /status')
     .option(
       '-v, --verbose',
@@ -90,6 +119,7 @@ export function statusCommand(parent: Command): void {
     .addOption(archiveAsOfOption())
     .addHelpText('after', EXAMPLES)
     .action(async (options: StatusFlags) => {
+      if (options.all) return await show({ ...options, exitCode: true }, readAll);
       const config = configOf(options);
       // With --data-dir or --http-url, the command line is that of a service.
       if (config.archive && options.archive && !options.dataDir && !options.httpUrl) {
@@ -103,12 +133,48 @@ export function statusCommand(parent: Command): void {
         throw new SyncerError('CONFIG_INVALID', '--archive-as-of needs --archive');
       if (isKitFile(config.config)) return await showKit(config, options);
       using running = await findRunning(config);
-      if (options.watch === true) return await watch(running, config, options);
-      const status = await fetchAny(running, config, options);
-      if (options.json === true) printJson(status);
-      else process.stdout.write(`${formatAny(status, options, stdoutTerminal())}\n`);
-      if (options.exitCode === true) process.exitCode = VERDICT_EXIT_CODES[status.verdict.state];
+      await show(options, () => readOne(running, config, options));
     });
+}
+
+async function show(flags: StatusFlags, read: () => Promise<Reading>): Promise<void> {
+  if (flags.watch) return await watch(flags, read);
+  const { json, page, state } = await read();
+  if (flags.exitCode) process.exitCode = VERDICT_EXIT_CODES[state];
+  if (flags.json) printJson(json);
+  else process.stdout.write(`${page(stdoutTerminal())}\n`);
+}
+
+async function readAll(): Promise<Reading> {
+  const report = await surveyHost(process.env);
+  return {
+    state: report.verdict.state,
+    json: report,
+    page: terminal => formatTable(printableData(report), { ...terminal, complete: runnable }),
+    line: formatTableLine(report),
+  };
+}
+
+async function readOne(
+  running: RunningSyncer,
+  config: Config,
+  flags: StatusFlags,
+): Promise<Reading> {
+  const status = await fetchAny(running, config, flags);
+  const { name } = status;
+  return {
+    state: status.verdict.state,
+    json: status,
+    title: 'gateway' in status ? status.gateway.listen_addr : running.url,
+    page: terminal => {
+      if (name === undefined) return formatAny(status, flags, terminal);
+      const below = { ...terminal, reservedRows: (terminal.reservedRows ?? 0) + 1 };
+      return `${'Name'.padEnd(LABEL_WIDTH)}${printable(name)}\n${formatAny(status, flags, below)}`;
+    },
+    get line() {
+      return `${name === undefined ? '' : `${name}  `}${formatLine(status)}`;
+    },
+  };
 }
 
 async function showKit(config: Config, flags: StatusFlags): Promise<void> {
@@ -161,7 +227,8 @@ async function fetchAny(
     if (!isSilent || flags.gateway === true) throw error;
     const mayMeanGateway = (httpUrl ?? flags.httpListen) === undefined && !isServiceHost(config);
     const gateway = mayMeanGateway ? await fetchLocalGateway(config, process.env) : undefined;
-    return gateway ?? explainSilence(error, config);
+    if (gateway === undefined) throw await silenceError(error, config);
+    return gateway;
   }
 }
 
@@ -180,70 +247,43 @@ function formatLine(status: AnyStatus): string {
   return status.mode === 'archive' ? formatArchiveServiceLine(status) : formatStatusLine(status);
 }
 
-async function explainSilence(error: SyncerError, options: Config): Promise<never> {
-  const { config } = options;
-  const effect = modeFacts(options).leadsStandby ? ' and a standby has no leader' : '';
-  const start = config === undefined ? '' : ` To start it, run ${startCommand(config)}`;
-  const cause =
-    (await describeExit(options)) ??
-    ` If it has failed, the last error in its log says why.${start}`;
-  const text = `${error.message}. While no instance is running, nothing is ${isArchiveOnly(options) ? 'archived' : 'replicated'}${effect}.${cause}`;
-  throw new SyncerError(error.code, text, {}, { cause: error });
+async function silenceError(error: SyncerError, config: Config): Promise<SyncerError> {
+  const effect = modeFacts(config).leadsStandby ? ' and a standby has no leader' : '';
+  const meanwhile = `While no instance is running, nothing is ${isArchiveOnly(config) ? 'archived' : 'replicated'}${effect}.`;
+  const name = ownNameOf(config);
+  const subject = (state: string): string => `etcd-syncer ${state}${name ? ` for ${name}` : ''}`;
+  // The data directory says nothing about a process on another host.
+  const { service, detail, action } =
+    config.httpUrl === undefined ? await explainSilence(config, error) : REMOTE_SILENCE;
+  const state = service === 'not-running' ? 'is not running' : 'does not respond';
+  const text = [
+    `${subject(state)} (${error.message}). ${meanwhile}`,
+    detail,
+    `What to do: ${action}`,
+  ];
+  return new SyncerError(error.code, text.filter(Boolean).join('\n\n'), {}, { cause: error });
 }
 
-/** Returns undefined unless the data directory says why the service has exited. */
-async function describeExit(config: Config): Promise<string | undefined> {
-  if (config.httpUrl !== undefined) return undefined;
-  // Only the service's user may read the file. Others are sent to the log.
-  const last = await lastErrorFile(config.dataDir)
-    .read()
-    .catch(() => undefined);
-  if (last === undefined || !isErrorCode(last.code)) return undefined;
-  const action = actionOf(last.code, configurationOf(config));
-  return [
-    '',
-    `The service exited at ${last.at} with ${last.code}: ${last.message}.`,
-    `What to do: ${completeEtcdctl(action, config, false)}`,
-    'If a command has been run on another host since then, start the service instead, for current advice.',
-  ].join('\n\n');
-}
-
-/**
- * Shows the status repeatedly until interrupted. While the process is unreachable, it shows the
- * error and keeps polling.
- */
-async function watch(running: RunningSyncer, config: Config, flags: StatusFlags): Promise<void> {
+/** Shows updates until interrupted. One that fails is shown as its error. */
+async function watch(flags: StatusFlags, read: () => Promise<Update>): Promise<void> {
   const isDrawn = process.stdout.isTTY === true && flags.json !== true;
   if (isDrawn) process.stdout.write(CLEAR_ALL);
   for (;;) {
-    const text = await renderUpdate(running, config, flags, isDrawn);
-    if (isDrawn) drawPage(process.stdout, text);
-    else process.stdout.write(`${text}\n`);
+    const at = new Date().toISOString();
+    const { json, title = '', page, line } = await read().catch(failedUpdate);
+    const terminal = { ...stdoutTerminal(), reservedRows: 1 };
+    if (isDrawn) drawPage(process.stdout, `${at}  ${printable(title)}\n${page(terminal)}`);
+    else
+      process.stdout.write(`${flags.json ? JSON.stringify(json) : `${at}  ${printable(line)}`}\n`);
     await sleep(flags.interval * 1_000);
   }
 }
 
-async function renderUpdate(
-  running: RunningSyncer,
-  config: Config,
-  flags: StatusFlags,
-  isDrawn: boolean,
-): Promise<string> {
-  const at = new Date().toISOString();
-  try {
-    const status = await fetchAny(running, config, flags);
-    if (flags.json === true) return JSON.stringify(status);
-    const name = 'gateway' in status ? status.gateway.listen_addr : running.url;
-    const terminal = { ...stdoutTerminal(), reservedRows: 1 };
-    if (isDrawn) return `${at}  ${printable(name)}\n${formatAny(status, flags, terminal)}`;
-    return `${at}  ${printable(formatLine(status))}`;
-  } catch (error) {
-    if (!(error instanceof SyncerError)) throw error;
-    const { code, message } = error;
-    if (flags.json === true) return JSON.stringify({ code, message });
-    const text = `${code}: ${printable(runnable(message))}`;
-    return isDrawn ? [at, ...wrap(text, 0, stdoutTerminal())].join('\n') : `${at}  ${text}`;
-  }
+function failedUpdate(error: unknown): Update {
+  if (!(error instanceof SyncerError)) throw error;
+  const { code, message } = error;
+  const line = `${code}: ${printable(runnable(message).replaceAll(/\n+/g, ' '))}`;
+  return { json: { code, message }, page: terminal => wrap(line, 0, terminal).join('\n'), line };
 }
 
 function stdoutTerminal(): Terminal {

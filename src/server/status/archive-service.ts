@@ -8,7 +8,7 @@ import type { Status } from './status.ts';
 export interface ArchiveServiceStatus
   extends Pick<
     Status,
-    'version' | 'commit' | 'uptime_seconds' | 'history' | 'tasks' | 'dns' | 'last_errors'
+    'name' | 'version' | 'commit' | 'uptime_seconds' | 'history' | 'tasks' | 'dns' | 'last_errors'
   > {
   readonly mode: 'archive';
   /** `replicating` means that the primary's writes are being recorded. */

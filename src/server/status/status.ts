@@ -5,13 +5,15 @@ import type { SourceKind } from '../../base/model/position.ts';
 import type { Side } from '../../base/model/side.ts';
 import type { NameProblem } from '../../base/net/resolver.ts';
 import type { TaskStatus } from '../../base/tasks.ts';
+import type { ArchiveStatus } from '../../history/archive/status.ts';
+import type { HistoryStatus } from '../../history/record/status.ts';
+import type { CopierStatus } from '../../promotion/copier-status.ts';
 import type { PromotionOptions } from '../../promotion/options.ts';
-import type { Loss, PromotionStatus } from '../../promotion/types.ts';
 import type { Restart, TokenStatus } from '../../promotion/restarts.ts';
+import type { Loss, PromotionStatus } from '../../promotion/types.ts';
 import type { Verdict } from '../../status/assessment.ts';
 import type { AuditStatus, SelfCheckStatus } from '../../status/audit-status.ts';
 import type { WriteHoldStatus } from '../../status/cleanup-status.ts';
-import type { CopierStatus } from '../../promotion/copier-status.ts';
 import type { FailoverStatus } from '../../status/failover-status.ts';
 import type { HaStatus } from '../../status/ha-status.ts';
 import type { MemberLists } from '../../status/member-list.ts';
@@ -23,8 +25,6 @@ import type { SaveStatus } from '../../status/save-status.ts';
 import type { SkipStatus } from '../../status/skip-status.ts';
 import type { ServingSource, SourceSections, SourceStatus } from '../../status/source-status.ts';
 import type { FailbackStatus, SwitchoverStatus } from '../../status/switchover-status.ts';
-import type { ArchiveStatus } from '../../history/archive/status.ts';
-import type { HistoryStatus } from '../../history/record/status.ts';
 import type { Throughput } from './history.ts';
 import type { Overview } from './overview/types.ts';
 import type { Stall } from './progress/stall.ts';
@@ -170,6 +170,8 @@ export interface SnapshotProgress {
  * lists changes to users and roles that were not applied and need an operator.
  */
 export interface Status extends SourceSections {
+  /** Absent for an installation without a name. */
+  readonly name?: string | undefined;
   readonly version: string;
   readonly commit: string;
   /** These four are derived from the other fields: see `AssessedStatus`. */

@@ -21,7 +21,7 @@ import {
 /* The default output of `etcd-syncer status`, which fits one screen. Pure. */
 
 /** The width of the labels. */
-const INDENT = 16;
+export const INDENT = 16;
 
 /** The rows of the full text that the summary has too, the most important first. */
 const NOTABLE_ROWS = [
