@@ -6,6 +6,7 @@ import { loadConfig } from '../config/load.ts';
 import { configFolders } from '../config/names.ts';
 import type { Config } from '../config/options.ts';
 import { isGatewayFile } from '../config/systemd.ts';
+import { isWildcard } from '../config/values.ts';
 import { portOf } from '../config/virtual-urls.ts';
 import { gatewayFileOf } from './gateway-plan.ts';
 import { isUntouchedSample } from './new-files.ts';
@@ -51,14 +52,35 @@ export function readNeighbors(out: string, environment: NodeJS.ProcessEnv): Neig
 
 /** Ignores the addresses, since one may be a wildcard, or move to this host. */
 export function reservedPorts({ files }: Neighbors): number[] {
-  return files.flatMap(({ path, config }) => {
-    const ofGateway = [config.listenAddr, config.metricsAddr ?? []].flat();
-    if (isGatewayFile(path)) return ofGateway.map(portOf);
-    // Forwarded writes arrive at the virtual members' ports.
-    const { listenPeerUrls, standbyListenPeerUrls, switchoverListenPeerUrls } = config;
-    const peers = [...listenPeerUrls, ...standbyListenPeerUrls, ...switchoverListenPeerUrls];
-    return [config.httpListen, ...(config.source === 'raft' ? peers : [])].map(portOf);
-  });
+  return files
+    .flatMap(({ path, config }) =>
+      isGatewayFile(path)
+        ? [config.listenAddr, config.metricsAddr ?? []].flat()
+        : listeners(config),
+    )
+    .map(portOf);
+}
+
+/** Returns each host:port of a service. Forwarded writes arrive at the virtual members' ports. */
+function listeners(config: Config): string[] {
+  const { listenPeerUrls, standbyListenPeerUrls, switchoverListenPeerUrls } = config;
+  const peers = [...listenPeerUrls, ...standbyListenPeerUrls, ...switchoverListenPeerUrls];
+  const urls = config.source === 'raft' ? peers : [];
+  return [config.httpListen, ...urls.map(url => url.replace(/^\w+:\/\//, ''))];
+}
+
+/** An address that the operator gave may be another name's, which `preflight` sees only while that one runs. */
+export function refuseTakenAddress(own: Config, { files }: Neighbors): void {
+  const overlap = (a: string, b: string): boolean =>
+    a === b || (portOf(a) === portOf(b) && [a, b].some(each => isWildcard(`http://${each}`)));
+  for (const { path, config } of files) {
+    if (config.name === own.name || isGatewayFile(path)) continue;
+    const taken = listeners(own).find(a => listeners(config).some(b => overlap(a, b)));
+    if (taken === undefined) continue;
+    const flag = taken === own.httpListen ? 'http-listen' : 'listen-peer-urls';
+    const text = `${path} also listens on ${taken}, so only one of the two services could start: set --${flag} to another port`;
+    throw new SyncerError('CONFIG_INVALID', text, { option: flag });
+  }
 }
 
 /** Files with the same name may share both: they are instances of one pair, or one replaces the other. */

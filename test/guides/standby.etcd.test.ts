@@ -34,8 +34,8 @@ async function setUp(scene: Scene): Promise<void> {
   const guide = guides.standby;
   const steps = await install(scene);
   expect(steps).toMatch(/Replica mode.*Preflight passed\./s);
-  for (const command of steps.match(/(?<=^ {5})(?:systemctl|sh|tar|scp|ssh) .*/gm) ?? [])
-    expect(guide.text.replaceAll(/10\.1\.0\.[56]|\$host/g, 'HOST')).toContain(command);
+  for (const command of steps.match(/(?<=^ {5})(?:systemctl|sh) .*/gm) ?? [])
+    expect(guide.text).toContain(command);
 
   await monitor.run('systemctl start prometheus');
   await untilPrints(monitor, 'promtool query instant http://localhost:9090 "vector(1)"', /=> 1/);

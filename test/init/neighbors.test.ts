@@ -4,7 +4,12 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { type GivenFlags, loadConfig } from '../../src/config/load.ts';
 import { findFreePorts } from '../../src/init/host.ts';
-import { readNeighbors, refuseShared, reservedPorts } from '../../src/init/neighbors.ts';
+import {
+  readNeighbors,
+  refuseShared,
+  refuseTakenAddress,
+  reservedPorts,
+} from '../../src/init/neighbors.ts';
 
 function setUp() {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-neighbors-'));
@@ -67,4 +72,15 @@ test('two names cannot share a data directory or an archive, but instances of on
   expect(attempt({ archive: 's3://backups/ab' })).not.toThrow();
   expect(attempt({ archive: 's3://backups/a', archiveEndpoint: 'http://other' })).not.toThrow();
   expect(attempt({ name: 'a', archive: 's3://backups/a' })).not.toThrow();
+});
+
+test("a given address must not be another name's", () => {
+  const { write, read } = setUp();
+  write('named/a.yaml', 'name: a', 'mode: replica', 'http-listen: 10.0.0.1:9380');
+  const free = { name: 'b', httpListen: '10.0.0.2:9380', listenPeerUrls: 'http://0.0.0.0:2410' };
+  const attempt = (flags: GivenFlags) => () =>
+    refuseTakenAddress(loadConfig({ ...free, ...flags }, {}), read());
+  expect(attempt({})).not.toThrow();
+  expect(attempt({ httpListen: '10.0.0.1:9380' })).toThrow('set --http-listen');
+  expect(attempt({ listenPeerUrls: 'http://0.0.0.0:2402' })).toThrow('set --listen-peer-urls');
 });
