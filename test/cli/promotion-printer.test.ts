@@ -10,6 +10,7 @@ import type { PromotionStatus } from '../../src/promotion/types.ts';
 import { UNEXAMINED } from '../../src/server/restarts/client-watch.ts';
 import { predictRestarts } from '../../src/server/restarts/facts.ts';
 import { useFakeClock } from '../kit/clock.ts';
+import { useVerbose } from '../kit/printed.ts';
 
 const STEPS: readonly Partial<PromotionStatus>[] = [
   { step: 'asking the source' },
@@ -46,7 +47,8 @@ function render(
   return { text: screen.text.replaceAll('\u001b[K', ''), lines };
 }
 
-test('a terminal shows each finished step and when clients can switch', () => {
+test('with --verbose, a terminal shows each finished step and when clients can switch', () => {
+  using _ = useVerbose();
   const { text, lines } = render(true);
   // Only the text after the last carriage return of a line stays visible.
   expect(text.split('\n').map(line => line.split('\r').at(-1))).toEqual([
@@ -104,6 +106,7 @@ test('a blocker after the end of replication is printed once', () => {
 });
 
 test("a failover that ends a rehearsal says so, and shows the service's figures", () => {
+  using _ = useVerbose();
   const written: string[] = [];
   const screen = { isTTY: true, write: (text: string) => void written.push(text) };
   using printer = new PromotionPrinter(screen, { logger: {} as Logger });
@@ -113,7 +116,7 @@ test("a failover that ends a rehearsal says so, and shows the service's figures"
   printer.show({ step: 'asking the source', ends_rehearsal: true } as PromotionStatus, 0);
   printer.show({ step: 'draining' } as PromotionStatus, 8_000);
   expect(written[0]).toContain('[#####-----] sending: 4 s left');
-  expect(written[1]).toContain('✓ ending the rehearsal, 8.0 s');
+  expect(written.join('')).toContain('✓ ending the rehearsal, 8.0 s');
 });
 
 test('a step is no longer reported as running once clients can switch', async () => {
@@ -189,9 +192,10 @@ test.each([true, false])(
   isTTY => {
     const settling = { ...PROMOTED, ...STEPS[2], complete: false };
     const text = transcript([{}, ...Array(4).fill(settling), PROMOTED], isTTY);
-    expect(text).toMatch(
-      /is low.*Switch clients.*their leases: 10 of 1,200.*Switch clients.*: b\n$/s,
-    );
+    expect(text).toMatch(/is low.*Switch clients.*their leases: 10 of 1,200/s);
+    // A terminal erases the step, so the advice is its last line again.
+    expect(text.match(/Switch clients/g)).toHaveLength(isTTY ? 1 : 2);
+    expect(text).toMatch(/Switch clients[^\n]*: b\n[^\n]*$/);
     expect(text.match(/Promoted at|are lost|is low/g)).toEqual([
       'Promoted at',
       'are lost',

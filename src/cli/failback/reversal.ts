@@ -1,9 +1,9 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { pause } from '../../base/util/pause.ts';
 import { printable } from '../../base/util/printable.ts';
-import type { FailbackStatus } from '../../status/switchover-status.ts';
 import type { Status } from '../../server/status/status.ts';
 import { describeFailbackStep, hasOutcome } from '../../server/status/text/failback-text.ts';
+import type { FailbackStatus } from '../../status/switchover-status.ts';
 import { fetchStatus } from '../inspect/status.ts';
 import { isCopying, type Polled, StepPrinter } from '../service/follow.ts';
 import { print } from '../terminal/print.ts';
@@ -96,7 +96,10 @@ async function awaitReplication(
       return stalled(
         `the reverse direction has not started: ${status.last_errors.at(-1)?.message ?? status.verdict?.text}`,
       );
-    steps.show(describeStep(failback, status));
+    const { verdict } = status;
+    if (hasTurned && verdict?.state === 'bad')
+      steps.show(`waiting, see \`etcd-syncer status\`${verdict.code ? ` (${verdict.code})` : ''}`);
+    else steps.showStep(describeStep(failback, status));
   }
 }
 
@@ -119,10 +122,8 @@ function refuseUnsavedWrites({ last_errors }: Status, waitedMs: number): void {
 }
 
 function describeStep(failback: FailbackStatus, status: Status): string {
-  const { verdict, phase, direction } = status;
+  const { phase, direction } = status;
   if (direction?.source !== failback.to) return describeFailbackStep(failback);
-  if (verdict?.state === 'bad')
-    return `waiting, see \`etcd-syncer status\`${verdict.code ? ` (${verdict.code})` : ''}`;
   if (phase === 'replicating' || hasOutcome(failback))
     return 'applying the changes made during the copy';
   return describeFailbackStep(isCopying(status) ? { ...failback, step: 'seeding' } : failback);

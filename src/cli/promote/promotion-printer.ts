@@ -18,6 +18,7 @@ import { type Line, print } from '../terminal/print.ts';
 import { currentTasks } from '../terminal/progress.ts';
 import { formatBar } from '../terminal/progress-bar.ts';
 import { drawLine, type Screen } from '../terminal/screen.ts';
+import { isVerbose } from '../terminal/verbose.ts';
 import { completionText, interimLines } from './report.ts';
 import type { ReportPrinter } from './report-printer.ts';
 
@@ -40,8 +41,8 @@ type Output =
   | { readonly report?: undefined; readonly logger: Logger };
 
 /**
- * Prints the steps of a promotion and their progress, and announces when clients can switch. The
- * steps are a checklist on a terminal, and lines otherwise. Call `show` several times a second.
+ * Prints the steps of a promotion and their progress, and announces when clients can switch. A
+ * terminal shows the current step, and a pipe gets a line for each. Call `show` several times a second.
  */
 export class PromotionPrinter implements Disposable {
   readonly #screen: Screen;
@@ -113,8 +114,9 @@ export class PromotionPrinter implements Disposable {
     this.#task?.[Symbol.dispose]();
     if (label === undefined) return;
     this.#task = startTask(label);
-    this.#output.report?.noteStep();
-    if (this.#screen.isTTY !== true && this.#output.report) this.#print(label);
+    if (this.#screen.isTTY === true || this.#output.report === undefined) return;
+    this.#output.report.noteStep();
+    this.#print(label);
   }
 
   /** Once clients can switch, only a long wait for their leases is worth a step. */
@@ -194,12 +196,15 @@ export class PromotionPrinter implements Disposable {
     this.#explainedStep = step;
   }
 
-  /** Prints the step that has just ended, with its outcome and duration. */
+  /** Prints the outcome and duration of the step that has just ended. A success is a detail. */
   #finishStep(nowMs: number, { step, error, source_answers }: PromotionStatus): void {
     if (this.#screen.isTTY !== true || this.#label === undefined) return;
     const took = formatSeconds((nowMs - this.#stepStartedMs) / 1_000);
     const isUnanswered = this.#label === describeStep('asking the source') && !source_answers;
     const mark = step === 'refused' || error ? '✗' : isUnanswered ? '!' : '✓';
+    this.#clearLine();
+    if (mark === '✓' && !isVerbose()) return;
+    this.#output.report?.noteStep();
     const outcome = mark === '!' ? ': no answer' : '';
     drawLine(this.#screen, `${mark} ${this.#label}${outcome}, ${took}`);
     this.#screen.write('\n');

@@ -10,6 +10,7 @@ import { fetchStatus } from '../inspect/status.ts';
 import { printGeneral } from '../terminal/print.ts';
 import { ServiceTasks } from '../terminal/progress.ts';
 import type { Screen } from '../terminal/screen.ts';
+import { isVerbose } from '../terminal/verbose.ts';
 import type { ActiveInstance } from './active-instance.ts';
 
 const INTERVAL_GROWTH = 1.02;
@@ -94,25 +95,35 @@ export class StepPrinter implements Disposable {
     this.#output = output;
   }
 
-  /** Does nothing if the step repeats the previous one. */
-  show(step: string): void {
-    if (step === this.#shown) return;
-    printGeneral(this.#output, [printable(step)]);
-    this.#shown = step;
-    this.#task?.[Symbol.dispose]();
-    this.#task = startTask(step);
+  /** Prints a line that stays. Does nothing if it repeats the previous one. */
+  show(text: string): void {
+    if (text !== this.#shown) printGeneral(this.#output, [printable(text)]);
+    this.#begin(text);
+  }
+
+  /** A terminal shows an ordinary step only as a task while it runs, unless --verbose is given. */
+  showStep(step: string): void {
+    if (this.#output.isTTY === true && !isVerbose()) this.#begin(step);
+    else this.show(step);
   }
 
   /** Shows `step` when it begins, and `text`, which adds what it waits for, only if that lasts. */
   showWaiting(step: string, text: string): void {
     const [latest, nowMs] = [this.#latest, performance.now()];
-    if (step !== latest.step) this.show(step);
+    if (step !== latest.step) this.showStep(step);
     if (text !== latest.text) this.#latest = { step, text, sinceMs: nowMs };
     else if (nowMs - latest.sinceMs >= STALL_MS) this.show(text);
   }
 
   [Symbol.dispose](): void {
     this.#task?.[Symbol.dispose]();
+  }
+
+  #begin(step: string): void {
+    if (step === this.#shown) return;
+    this.#shown = step;
+    this.#task?.[Symbol.dispose]();
+    this.#task = startTask(step);
   }
 }
 
