@@ -121,6 +121,7 @@ function isCommon(commander: Commander, option: CommanderOption): boolean {
   if (flag === 'config' || flag === 'data-dir') return true;
   const listed = COMMON_FLAGS[commander.name()];
   if (listed !== undefined) return listed.split(' ').includes(flag);
+  if (flag === 'name') return true;
   return tableOptionOf(option) === undefined && !flag.startsWith('help');
 }
 

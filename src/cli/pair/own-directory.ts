@@ -3,6 +3,7 @@ import { SIDES } from '../../base/model/side.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
 import { readConfigFile } from '../../config/config-file.ts';
 import type { Context } from '../../config/context.ts';
+import { nameOfFile, ownNameOf } from '../../config/names.ts';
 import type { Config } from '../../config/options.ts';
 import { usesStoredOptions } from '../../config/stored-options.ts';
 import { addressesOf, describeClusters } from './describe.ts';
@@ -45,16 +46,19 @@ export async function requireOwnDirectory(
   if (sides.length === 0) return;
   const matches = await Promise.all(sides.map(side => matchCluster(context, side, pair)));
   const hasOtherPrefix = lastRun.checkpointPrefix !== config.checkpointPrefix;
+  const otherName = ownNameOf(config) && lastRun.name !== config.name && ownNameOf(lastRun);
   const areAll = (match: Match): boolean => matches.every(each => each === match);
-  const override = `If you do mean that directory, add --data-dir=${shellQuote(dataDir.path)}`;
+  const isNamed = nameOfFile(String(config.config), ['service'], process.env) !== undefined;
+  const override = `If you do mean that directory, add --data-dir=${shellQuote(dataDir.path)}${isNamed ? `, and replace any --name with --config=${shellQuote(String(config.config))}` : ''}`;
   if (failure !== undefined && !(mayReplaceCluster ? matches.includes('same') : areAll('same'))) {
     const text = `the data directory of ${config.config} may belong to another pair (${failure.message}). ${override}`;
     throw new SyncerError('DATA_DIR', text, {}, { cause: failure });
   }
-  if (mayReplaceCluster ? !areAll('different') : areAll('same') && !hasOtherPrefix) return;
+  if (mayReplaceCluster ? !areAll('different') : areAll('same') && !hasOtherPrefix && !otherName)
+    return;
 
   const prefix = hasOtherPrefix ? `, with --checkpoint-prefix=${lastRun.checkpointPrefix}` : '';
-  const text = `the data directory of ${config.config} belongs to another pair (${describeClusters(lastRun, 1)}${prefix}). Give each pair its own data-dir. ${override}`;
+  const text = `the data directory of ${config.config} belongs to another pair (${otherName ? `${otherName}: ` : ''}${describeClusters(lastRun, 1)}${prefix}). Give each pair its own data-dir. ${override}`;
   throw new SyncerError('CONFIG_INVALID', text);
 }
 

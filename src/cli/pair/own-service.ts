@@ -50,7 +50,7 @@ async function requireName(config: Config, service: RunningSyncer): Promise<void
   if (name === expected || (name === undefined && (!isNamed || 'gateway' in status))) return;
   const actual = name === undefined ? 'has no name' : `is named ${printable(name)}`;
   const text = `the service at ${service.url} ${actual}, so it does not serve the configuration ${expected}. Correct the address or the name`;
-  throw new SyncerError('STATUS_UNREACHABLE', text);
+  throw new SyncerError('CONFIG_INVALID', text);
 }
 
 export async function fetchOwnStatus(

@@ -360,7 +360,7 @@ test("a name takes the gateway's file or the kit, as the command needs", () => {
 });
 
 test("a name is refused beside another pair's file, directory, cluster or archive", async () => {
-  const { find, start, write, writeNamed } = newHost();
+  const { find, start, write, writeNamed, told } = newHost();
   const [a, b, kit] = [writeNamed('a'), writeNamed('b'), writeNamed('a', KIT)];
   const unnamed = await start('one', 'c');
   const { dataDir } = await start('b.data', 'b', { name: 'b' });
@@ -377,6 +377,8 @@ test("a name is refused beside another pair's file, directory, cluster or archiv
     expect(() => find({ name: 'a', ...other }), JSON.stringify(other)).toThrow('mean different');
   for (const own of [{ config: a }, { config: kit }, { destEndpoints: ['a2:2379'] }])
     expect(find({ name: 'a', ...own })).toEqual({});
+  expect(told).toEqual([expect.stringContaining(`add --config=${a}`)]);
+  expect(() => find({ name: 'a', dataDir: unnamed.dataDir }, 'starts')).toThrow('mean different');
   expect(find({ name: 'a', dataDir: 'a.data' })).toEqual({ config: a });
   // Here the name is only the learner's.
   expect(find({ name: 'x', config: 'etcd-syncer.yaml' })).toEqual({});

@@ -16,8 +16,8 @@ import { toLong } from '../../../src/etcd/client/int64.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import { checkpointPrefixHash } from '../../../src/server/status/prefix-hash.ts';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
-import { FOLLOWING } from '../../server/status/example-status.ts';
 import { fakeMember } from '../../check/fake-member.ts';
+import { FOLLOWING } from '../../server/status/example-status.ts';
 
 /* The pair that has run replicates cluster a to cluster b. Each test has a second file. */
 
@@ -101,6 +101,16 @@ describe('a data directory that two files name', () => {
     expect(await isAccepted('reset', other, `--data-dir=${dataDir}`)).toBe(true);
   });
 
+  test('of two names for the same clusters, only a start takes it over', async () => {
+    const { dataDir, write, one, two } = await setUpUsed();
+    write(dataDir.options.path, 'a', 'b', { config: one, name: 'one' });
+    const other = `--config=${write(two, 'a', 'b', { name: 'two' })}`;
+    expect([await isAccepted('reset', other), await isAccepted('run', other)]).toEqual([
+      false,
+      true,
+    ]);
+  });
+
   test('if its cluster IDs are damaged, only a familiar address lets a file use it', async () => {
     const { dataDir, write, two } = await setUpUsed();
     writeFileSync(dataDir.clusterIds.path, '{');
@@ -127,7 +137,12 @@ describe('an HTTP port that two files name', () => {
     const site = await setUp();
     const clusters = { source: site.cluster('a'), destination: site.cluster('b') };
     const hash = checkpointPrefixHash(loadConfig({}, {}).checkpointPrefix);
-    const status = { ...clusters, member_lists: clusters, checkpoint_prefix_hash: hash };
+    const status = {
+      ...clusters,
+      member_lists: clusters,
+      checkpoint_prefix_hash: hash,
+      name: 'one',
+    };
     let posts = 0;
     const server = createServer(({ method }, response) => {
       if (method === 'POST') posts += 1;
@@ -144,8 +159,23 @@ describe('an HTTP port that two files name', () => {
         .catch(error => expect(error).toMatchObject({ code: 'STATUS_UNREACHABLE' }));
       return posts > 0;
     };
-    return { ...site, isReached };
+    return { ...site, httpListen, isReached };
   }
+
+  test('a service of another name is not called, also at --http-url', async () => {
+    const { write, two, dataDir, httpListen, isReached } = await setUpServed();
+    expect(await isReached(write(two, 'a', 'b', { name: 'two' }))).toBe(false);
+    for (const address of [{ httpListen }, { httpUrl: `http://${httpListen}` }]) {
+      const ask = async (name: string): Promise<unknown> => {
+        using running = await findRunning(
+          loadConfig({ name, dataDir: dataDir.path, ...address }, {}),
+        );
+        return await running.call({ path: '/status' });
+      };
+      await expect(ask('two')).rejects.toThrow('is named one');
+      expect(await ask('one')).toMatchObject({ name: 'one' });
+    }
+  });
 
   test.for(FILES)('for %s to %s with %o, it is called: %s', async ([source, dest, more, isOwn]) => {
     const { write, two, isReached } = await setUpServed();

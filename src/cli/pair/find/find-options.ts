@@ -30,8 +30,6 @@ const DEFAULTS_OPTION = /^(mode|source|http.*)$/;
 
 export interface Search extends NameSearch {
   readonly flags: Readonly<Record<string, unknown>>;
-  /** Receives warnings, and the name of a pair that is about to be changed. */
-  readonly tell: (text: string) => void;
   /** True for a command that works without a pair, and so has no use for the packages' example. */
   readonly isPairOptional?: boolean;
   readonly packagedConfig?: string;

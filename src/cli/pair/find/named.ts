@@ -1,5 +1,6 @@
 import { SyncerError } from '../../../base/errors/errors.ts';
 import { printable } from '../../../base/util/printable.ts';
+import { shellQuote } from '../../../base/util/shell-quote.ts';
 import {
   closedFolders,
   type FileRole,
@@ -23,6 +24,8 @@ export interface NameSearch {
   readonly environment: NodeJS.ProcessEnv;
   /** What the command does to its pair. One that starts replication must name its data directory. */
   readonly effect: 'reads' | 'changes' | 'starts';
+  /** Receives warnings, and the name of a pair that is about to be changed. */
+  readonly tell: (text: string) => void;
   /** `first` for a command about a gateway; `last` for one that takes its file if there is no other. */
   readonly gatewayFile?: 'first' | 'last' | undefined;
 }
@@ -77,7 +80,7 @@ export function selectByName(
  */
 export function refuseOtherTarget(
   name: string,
-  { environment, effect }: NameSearch,
+  { environment, effect, tell }: NameSearch,
   given: (option: OptionName | 'endpoints') => string | undefined,
 ): void {
   const refuse = (flag: string): never => {
@@ -87,7 +90,7 @@ export function refuseOtherTarget(
   const files = ROLES.flatMap(role => findNamedFile(name, [role], environment) ?? []).map(fileAt);
   const isOther = (options: Config | undefined): boolean => {
     const stated = options && ownNameOf(options);
-    return stated === undefined ? files.length > 0 && effect !== 'starts' : stated !== name;
+    return stated === undefined ? files.length > 0 : stated !== name;
   };
   const [file, dataDir, archive] = [given('config'), given('dataDir'), given('archive')];
   const endpoints = Object.entries({
@@ -105,9 +108,15 @@ export function refuseOtherTarget(
     const stored = fileAt(new DataDir(dataDir).options.path).options;
     if (!isOwn && (stored !== undefined || !file) && isOther(stored)) refuse('data-dir');
   }
-  const own = files[0]?.options;
-  if (file || dataDir || own === undefined || effect === 'starts') return;
-  const addresses = Object.values(addressesOf(own)).flat();
-  for (const [flag, urls = ''] of endpoints) if (!overlap(urls.split(','), addresses)) refuse(flag);
-  if (archive && archive !== own.archive) refuse('archive');
+  const [own] = files;
+  if (file || dataDir || own?.options === undefined) return;
+  if (effect !== 'starts') {
+    const addresses = Object.values(addressesOf(own.options)).flat();
+    for (const [flag, urls = ''] of endpoints)
+      if (!overlap(urls.split(','), addresses)) refuse(flag);
+    if (archive && archive !== own.options.archive) refuse('archive');
+  }
+  tell(
+    `warning: beside an address, --name selects no file. To use its options too, add --config=${shellQuote(own.path)}`,
+  );
 }
