@@ -3,6 +3,8 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { COMMAND_GROUPS, COMMANDS } from '../../src/cli/commands.ts';
 import { liftCommand } from '../../src/cli/maintain/lift.ts';
 import { addOptions, configOf } from '../../src/cli/options/command-options.ts';
+import { normalizeArgs } from '../../src/cli/options/normalize-args.ts';
+import { bootstrapCommand } from '../../src/cli/setup/bootstrap.ts';
 import { configCommand } from '../../src/cli/setup/config.ts';
 import { runCommand } from '../../src/cli/setup/run.ts';
 import { GATEWAY_OPTIONS } from '../../src/config/options/gateway.ts';
@@ -87,6 +89,18 @@ test('a command ignores the flags of other commands with a warning, and omits th
   expect(stderr).toBe('warning: this command ignores --join, --name\n');
   expect(action.mock.lastCall?.[0]).toEqual({ mode: 'replica' });
   expect(flagsIn((await execute(add, 'check', '--help-all')).stdout)).not.toContain('join');
+});
+
+test("what an operator of etcd tries first is answered with this program's option", async () => {
+  const program = new Command();
+  runCommand(program);
+  const normalize = (flag: string) => () => normalizeArgs(program, ['run', flag]);
+  expect(normalize('--initial-cluster=a=http://a:2380')).toThrow('--source-endpoints');
+  expect(normalize('--listen-metrics-urls=http://a:2381')).toThrow('--http-listen');
+  const add = (parent: Command) => addOptions(parent.command('run'), 'run').action(vi.fn());
+  expect((await execute(add, 'run', '--metrics-addr=:2381')).stderr).toContain('--http-listen');
+  const { error } = await execute(bootstrapCommand, 'bootstrap', 'backup.db');
+  expect(String(error)).toContain('--snapshot=FILE');
 });
 
 test("a command keeps its own flag that has the name of another command's option", async () => {

@@ -119,6 +119,14 @@ describe('the HTTP port', () => {
     },
   );
 
+  test("/health answers in etcd's format, and names no keys", async () => {
+    const response = await fetch(`${(await serve()).url}/health`);
+    expect(response.status).toBe(503);
+    const text = await response.text();
+    expect(JSON.parse(text)).toEqual({ health: 'false', reason: expect.stringContaining(HIDDEN) });
+    expect(text).not.toContain('SECRET');
+  });
+
   test('`status` gets the names with a token or on the admin socket, and counts otherwise', async () => {
     const { server, dir, tokenFile, url } = await serve();
     const statusWith = async (options: Record<string, string>): Promise<unknown> => {

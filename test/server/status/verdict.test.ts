@@ -71,6 +71,19 @@ describe('the verdict', () => {
     expect(text).toMatch(/^Promoted \(b3 did not serve\), but the old primary /);
   });
 
+  test.each([
+    [['3.5.30'], ['3.6.11'], /Retire it.*go-back-to-the-older-version/],
+    [['3.6.11', '3.5.30'], ['3.6.11'], /Retire it/],
+    [['3.6.1'], ['3.6.11'], /"args":\["failback"\]/],
+    [[], ['3.6.11'], /"args":\["failback"\]/],
+  ])('advises a failback only if etcd %j can be the standby of %j', (old, promotedTo, step) => {
+    const member_lists = {
+      source: { endpoints: [], members: [], versions: old },
+      destination: { endpoints: [], members: [], versions: promotedTo },
+    };
+    expect(JSON.stringify(verdictOf({ ...promoted, member_lists }).next_step)).toMatch(step);
+  });
+
   test("names a member that is down even without the promotion's result", () => {
     const members = [
       { id: '1', name: 'b1', responds: true },
