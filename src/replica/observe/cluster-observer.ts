@@ -316,9 +316,6 @@ export class ClusterObserver {
     const results = await Promise.allSettled(urls.map(url => fetchMembers(http, url)));
     const views = results.map(result => (result.status === 'fulfilled' ? result.value : undefined));
     for (const [i, url] of urls.entries()) this.#answers.set(url, views[i]?.clusterId);
-    for (const [i, url] of urls.entries())
-      if (views[i] && views[i].clusterId === this.known[side]?.clusterId)
-        void this.#versions.polled(http, url);
     if (side === 'standby' || this.#record().count > 0) {
       for (const [i, url] of urls.entries()) {
         const isKnown = views[i]?.clusterId === this.known[side]?.clusterId;
@@ -351,6 +348,11 @@ export class ClusterObserver {
       ...(config.derivesVirtualUrls && virtualUrls && { virtualUrls }),
     };
     this.#found.add(side);
+    const { http } = required(this.#clients[side], "the cluster's client");
+    // A standby that has just been located has no answers yet.
+    for (const url of poll.asked)
+      if (!this.#answers.has(url) || this.#answers.get(url) === clusterId)
+        void this.#versions.polled(http, url);
     if (!isDeepStrictEqual(known, this.#observed[side])) await this.#store(side, known);
     await this.#confirm(side, clusterId);
   }
