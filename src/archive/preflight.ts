@@ -1,6 +1,14 @@
 import { isSourceAccessDenied } from '../base/errors/error-codes.ts';
 import { toSyncerError } from '../base/errors/errors.ts';
-import { collectFindings, type Finding, failed, ok, unknown } from '../base/errors/finding.ts';
+import {
+  collectFindings,
+  type Finding,
+  failed,
+  ok,
+  skipped,
+  unknown,
+} from '../base/errors/finding.ts';
+import { isDryRun } from '../base/util/dry-run.ts';
 import { withTimeout } from '../base/util/pause.ts';
 import { sourceCluster } from '../clusters/cluster.ts';
 import { openStore } from '../history/archive/stores/open-store.ts';
@@ -22,6 +30,7 @@ async function checkStore(
   url: string,
   { config, signal }: SourcePreflightOptions,
 ): Promise<Finding> {
+  if (isDryRun()) return skipped('archive store', 'a dry run writes no test object');
   using store = await openStore({ url, endpoint: config.archiveEndpoint });
   const { allowsDeletes } = await probeStore(store, withTimeout(signal, PROBE_MS));
   const deletes = allowsDeletes ? '' : ', and refuses deletes, so only its own rules expire them';

@@ -52,12 +52,21 @@ function bucketAccess(out: string, environment: NodeJS.ProcessEnv, files: NewFil
   const lines = Object.entries(paths).flatMap(([variable, path]) =>
     path && exists(path) ? credentialLines(variable.toLowerCase(), variable, resolve(path)) : [],
   );
-  const variables = Object.entries(environment).flatMap(([name, value]) =>
+  const variables = sdkVariablesText(environment);
+  if (variables === '') return lines;
+  // Every user can read a drop-in.
+  const file = sdkVariablesFileOf(out);
+  files.write(file, variables);
+  return [...lines, `EnvironmentFile=${unitPath(file)}`];
+}
+
+export function sdkVariablesFileOf(out: string): string {
+  return join(credentialsFolder(out), 'aws.env');
+}
+
+export function sdkVariablesText(environment: NodeJS.ProcessEnv): string {
+  const lines = Object.entries(environment).flatMap(([name, value]) =>
     SDK_VARIABLE.test(name) && value ? `${name}="${value.replaceAll(/["\\`$]/g, '\\$&')}"\n` : [],
   );
-  if (variables.length === 0) return lines;
-  // Every user can read a drop-in.
-  const file = join(credentialsFolder(out), 'aws.env');
-  files.write(file, variables.join(''));
-  return [...lines, `EnvironmentFile=${unitPath(file)}`];
+  return lines.toSorted().join('');
 }

@@ -3,106 +3,96 @@ import { isIPv6 } from 'node:net';
 import { join } from 'node:path';
 import { SyncerError } from '../base/errors/errors.ts';
 import type { Finding } from '../base/errors/finding.ts';
-import type { Logger } from '../base/logger.ts';
-import { probeMembers } from '../base/tls/member-probe.ts';
-import { type PkiFolder, readPkiFolder } from '../base/tls/pki-folder.ts';
-import { loadTlsFiles, type TlsFiles } from '../base/tls/tls-files.ts';
-import type { Context } from '../config/context.ts';
-import { hostsOf } from '../config/hosts.ts';
-import { type LoadedConfig, loadConfig, loadSettings, type OptionPrefix } from '../config/load.ts';
+import { type LoadedConfig, loadSettings } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
-import { advertiseUrls } from '../config/own-urls.ts';
-import { dropInOf, installedUnitOf } from '../config/systemd.ts';
-import { isWildcard } from '../config/values.ts';
 import { portOf } from '../config/virtual-urls.ts';
 import { DataDir } from '../storage/data-dir/data-dir.ts';
 import { findAddedLearner, refuseUncertifiedLearner } from './added-learner.ts';
-import { prepareArchive } from './archive.ts';
-import { archiveAccess } from './archive-access.ts';
-import {
-  COMMON_NAME,
-  credentialsFolder,
-  type Identity,
-  prepareIdentity,
-  type Unsigned,
-} from './certificates.ts';
+import { prepareArchive, recallArchive } from './archive.ts';
+import { credentialsFolder } from './certificates.ts';
+import { type Companions, writeCompanions } from './companions.ts';
 import { configText } from './config-text.ts';
-import { isSecure, NO_MEMBERS, type Reach } from './endpoints.ts';
-import { type CommonFacts, type Facts, type Host, isPair, type SourceFacts } from './facts.ts';
-import { type GatewaySetup, writeGateway } from './gateway-files.ts';
+import { NO_MEMBERS, type Reach } from './endpoints.ts';
+import { type Existing, readExisting } from './existing.ts';
+import type { CommonFacts, Host, SourceFacts } from './facts.ts';
 import { chooseHttpAddress } from './ha.ts';
 import { addressesToward, findFreePorts } from './host.ts';
-import { type Kit, writeKit } from './kit-files.ts';
+import {
+  certificateHosts,
+  clientSettings,
+  contextWith,
+  keepRequests,
+  prepareClientIdentities,
+  type Requests,
+  withPeerIdentities,
+} from './identities.ts';
 import { dataDirFor, nameOfFile, refuseMemberName } from './naming.ts';
 import { readNeighbors, refuseShared, reservedPorts } from './neighbors.ts';
-import { exists, isUntouchedSample, NewFiles, refuseExisting } from './new-files.ts';
-import { keyTypeFor, preparePeerIdentity } from './peer-identity.ts';
-import { type Plan, peerUrlsOf, plan, withImpliedSource } from './plan.ts';
-import { type InitFlags, OPTION_PREFIXES, readGiven, type Settings } from './request.ts';
-import { shareWithService } from './service.ts';
+import { exists, isUntouchedSample, NewFiles } from './new-files.ts';
+import { type Plan, peerUrlsOf, plan } from './plan.ts';
+import { recordText } from './record.ts';
 import {
-  listPeerUrls,
-  surveyDestination,
-  surveyEnsemble,
-  surveyPrefixes,
-  surveySource,
-} from './survey.ts';
+  inheritedPasswordVariable,
+  OPTION_PREFIXES,
+  type Request,
+  readGiven,
+  type Settings,
+  settingsIn,
+} from './request.ts';
+import { surveyDestination, surveyEnsemble, surveyPrefixes, surveySource } from './survey.ts';
 import { planZooKeeper } from './zookeeper-plan.ts';
 
 /** The learner and the default number of virtual members, rounded up. */
 const PEER_PORTS = 20;
 const PASSWORD_BYTES = 18;
 
-export interface InitOptions {
-  /** The absolute path of the configuration file. */
-  readonly out: string;
-  readonly flags: InitFlags;
-  readonly environment: NodeJS.ProcessEnv;
-  readonly logger: Logger;
+export interface InitOptions extends Request {
   /** Rejects what `run` would, before the file is written. */
   readonly validate: (loaded: LoadedConfig) => void;
   /** Runs `preflight`, and returns the first thing that would keep replication from starting. */
   readonly findFault: (config: Config) => Promise<Fault | undefined>;
 }
 
-/** With what is known about the host's other configurations. */
+/** With what is known about this configuration's files, and about the host's others. */
 interface Placed extends InitOptions {
   readonly reserved: readonly number[];
-  readonly warnings: readonly string[];
+  /** Lines for the summary. */
+  readonly notes: readonly string[];
+  readonly requested: Settings;
+  readonly existing: Existing | undefined;
 }
 
 type Fault = Pick<Finding, 'code' | 'text'>;
 
-export type Outcome =
-  | {
-      readonly kind: 'written';
-      readonly facts: SourceFacts | CommonFacts;
-      readonly plan: Plan;
-      /** The systemd drop-in, if one was written. */
-      readonly dropIn: string | undefined;
-      /** Absent for a ZooKeeper source, and without a standby. */
-      readonly gateway: GatewaySetup | undefined;
-      /** Absent without a standby. */
-      readonly kit: Kit | undefined;
-    }
-  /** The configuration is written only once these are signed. */
-  | {
-      readonly kind: 'unsigned';
-      readonly unsigned: readonly Unsigned[];
-      readonly identities: Facts['identities'];
-    };
+export interface Written extends Companions {
+  readonly kind: 'written';
+  readonly facts: SourceFacts | CommonFacts;
+  readonly plan: Pick<Plan, 'summary' | 'details'>;
+  /** The configuration's; undefined if an earlier run has written it. */
+  readonly text: string | undefined;
+  /** Those that this run has written. */
+  readonly files: readonly string[];
+}
+
+export type Outcome = Written | Requests | { readonly kind: 'unchanged'; readonly config: Config };
 
 /** One attempt to write the configuration. After MissingInput, it can be repeated with the answer. */
 export async function initialize(options: InitOptions): Promise<Outcome> {
   const { out, flags, environment } = options;
-  if (!isUntouchedSample(out)) refuseExisting(out);
-  using files = new NewFiles();
   const { settings, passwords } = readGiven(flags, environment);
+  const existing = await readExisting(out, { settings, passwords }, flags, environment);
+  if (existing?.isSettled) return { kind: 'unchanged', config: existing.loaded.config };
+  using files = new NewFiles();
+  const notes: string[] = [];
   const name = settings.name ?? nameOfFile(out, environment);
   let given: Settings = { ...settings, ...(name && { name }) };
-  for (const [side, password] of Object.entries(passwords)) {
-    const path = join(credentialsFolder(out), `${side}-password`);
-    files.write(path, `${password}\n`);
+  for (const side of OPTION_PREFIXES.filter(each => passwords[each])) {
+    const stored = existing?.loaded.config[`${side}PasswordFile`];
+    const path = stored ?? join(credentialsFolder(out), `${side}-password`);
+    if (!existing) files.write(path, `${passwords[side]}\n`);
+    const variable =
+      !existing && side === 'source' && inheritedPasswordVariable(flags, environment);
+    if (variable) notes.push(`The password from ${variable} is stored in ${path}.`);
     given = { ...given, [`${side}PasswordFile`]: path };
   }
 
@@ -114,19 +104,24 @@ export async function initialize(options: InitOptions): Promise<Outcome> {
 
   const tls = OPTION_PREFIXES.map(side => clientSettings(side, clients[side]));
   const asGiven = contextWith(options, Object.assign({}, ...tls, given));
-  const context = { ...asGiven, config: await surveyPrefixes(asGiven) };
+  // The operator may have edited the file, to correct what the earlier run has found.
+  const toSurvey = { ...asGiven, config: existing?.loaded.config ?? asGiven.config };
+  const context = { ...toSurvey, config: await surveyPrefixes(toSurvey) };
   const { config } = context;
-  const dataDir = given.dataDir === undefined ? new DataDir(dataDirFor(out)) : config.dataDir;
+  const dataDir =
+    existing || given.dataDir !== undefined ? config.dataDir : new DataDir(dataDirFor(out));
   const neighbors = readNeighbors(out, environment);
   refuseShared({ ...config, dataDir }, neighbors);
   const reserved = [...reservedPorts(neighbors), portOf(String(flags.metricsAddr))];
-  const placed = { ...options, reserved, warnings: neighbors.warnings };
+  notes.push(...neighbors.warnings);
+  const placed = { ...options, reserved, notes, requested: settings, existing };
   const isNewPair = given.checkpointPrefix === undefined && !exists(dataDir.identity.path);
   if (config.source === 'zookeeper') {
     const ensemble = { clusterId: await surveyEnsemble(context) };
     const dest = await surveyDestination(context, ensemble, isNewPair);
     const host = await surveyHost(placed, config, given, NO_MEMBERS, dest);
     const facts = { given, config, dest, host, identities: clients };
+    if (existing) return await complete(placed, facts, existing.loaded, files);
     return await writePlan(placed, facts, planZooKeeper(facts), files);
   }
   const source = await surveySource(context);
@@ -143,6 +138,10 @@ export async function initialize(options: InitOptions): Promise<Outcome> {
   const peerRequests = keepRequests(flags, identities, files);
   if (peerRequests !== undefined) return peerRequests;
 
+  if (existing) {
+    const archive = config.archive === undefined ? undefined : await recallArchive(out, config);
+    return await complete(placed, { ...surveyed, identities, archive }, existing.loaded, files);
+  }
   const facts = { ...surveyed, identities, archive: await prepareArchive(out, surveyed, files) };
   return await writePlan(placed, facts, await findWorkingPlan(facts, options), files);
 }
@@ -152,53 +151,44 @@ async function writePlan(
   facts: SourceFacts | CommonFacts,
   chosen: Plan,
   files: NewFiles,
-): Promise<Outcome> {
-  const { out, environment, validate } = options;
+): Promise<Written> {
+  const { out, flags, environment, validate, requested, notes } = options;
   const all = chosenSettings(chosen);
   writeStandbyPassword(all, facts.host, files);
   const loaded = loadSettings(all, environment);
   validate(loaded);
   if (isUntouchedSample(out)) files.setAside(out);
-  files.write(out, configText(chosen.choices));
-  const dropIn = writeDropIn(options, all, facts, files);
-  const forFailover = await writeFailoverFiles(options, facts, all, loaded.config, files);
-  files.keep();
-  const summary = [...chosen.summary, ...options.warnings];
-  return { kind: 'written', facts, plan: { ...chosen, summary }, dropIn, ...forFailover };
+  const text = configText(chosen.choices);
+  files.write(out, text + recordText(requested, flags, all, new Date()));
+  const companions = await writeCompanions(options, facts, all, loaded.config, files);
+  const described = { ...chosen, summary: [...chosen.summary, ...notes] };
+  return { kind: 'written', facts, plan: described, text, ...companions, files: files.keep() };
 }
 
-/** Returns the drop-in's path, if the unit needs one. */
-function writeDropIn(
-  { out, environment }: InitOptions,
-  settings: Settings,
-  { config: { archive }, identities }: SourceFacts | CommonFacts,
-  files: NewFiles,
-): string | undefined {
-  const unit = installedUnitOf(out);
-  if (unit === undefined) return undefined;
-  const access = archive === undefined ? [] : archiveAccess(out, archive, environment, files);
-  const paths = { out, dropIn: dropInOf(unit) };
-  const isNeeded = shareWithService(paths, settings, Object.values(identities), files, access);
-  return isNeeded ? paths.dropIn : undefined;
-}
-
-async function writeFailoverFiles(
-  { out, flags, reserved }: Placed,
+/** Adds the files that an interrupted run has not written. It decides nothing again. */
+async function complete(
+  options: Placed,
   facts: SourceFacts | CommonFacts,
-  settings: Settings,
-  config: Config,
+  loaded: LoadedConfig,
   files: NewFiles,
-): Promise<{ gateway: GatewaySetup | undefined; kit: Kit | undefined }> {
-  if (!('source' in facts))
-    return { gateway: undefined, kit: await writeKit({ out, flags }, files) };
-  if (!isPair(facts)) return { gateway: undefined, kit: undefined };
-  const gateway = await writeGateway({ out, settings, config, facts, flags, reserved }, files);
-  const { sourcePeers, standbyPeers } = config;
-  const peerUrls = {
-    source: sourcePeers.length > 0 ? sourcePeers : peerUrlsOf(facts.source),
-    dest: standbyPeers.length > 0 ? standbyPeers : peerUrlsOf(facts.dest),
+): Promise<Written> {
+  options.validate(loaded);
+  const companions = await writeCompanions(
+    options,
+    facts,
+    settingsIn(loaded),
+    loaded.config,
+    files,
+  );
+  const described = { summary: options.notes, details: [] };
+  return {
+    kind: 'written',
+    facts,
+    plan: described,
+    text: undefined,
+    ...companions,
+    files: files.keep(),
   };
-  return { gateway, kit: await writeKit({ out, flags, peerUrls }, files) };
 }
 
 /** A fault that both modes have does not count against replica mode. */
@@ -238,122 +228,6 @@ function chosenSettings({ choices }: Plan): Settings {
   return Object.assign({}, ...choices.map(choice => choice.settings));
 }
 
-async function prepareClientIdentities(
-  options: InitOptions,
-  given: Settings,
-  hosts: readonly string[],
-  files: NewFiles,
-): Promise<Facts['identities']> {
-  const { flags, out } = options;
-  const { config } = contextWith(options, given);
-  const common = { hosts, folder: credentialsFolder(out), mayIssue: flags.issueCertificates };
-  const identities: Partial<Record<OptionPrefix, Identity>> = {};
-  for (const side of OPTION_PREFIXES) {
-    const pki = pkiOf(side, flags)?.client;
-    if (pki === undefined) continue;
-    const members = await probeMembers(
-      config[`${side}Endpoints`],
-      await loadTlsFiles({ ca: pki.ca }),
-    );
-    const wanted = { name: side, pki, commonName: COMMON_NAME, keyType: keyTypeFor(members) };
-    identities[side] = await prepareIdentity({ ...common, ...wanted }, files);
-  }
-  return identities;
-}
-
-/** This comes second, because only a client can ask for the peer URLs. */
-async function withPeerIdentities(
-  { flags, out }: InitOptions,
-  facts: SourceFacts,
-  hosts: readonly string[],
-  files: NewFiles,
-): Promise<Facts['identities']> {
-  if (!plan(facts).hasLearner) return facts.identities;
-  const { config } = facts;
-  const common = {
-    config,
-    hosts,
-    folder: credentialsFolder(out),
-    mayIssue: flags.issueCertificates,
-  };
-  const identities = { ...facts.identities };
-  for (const [side, givenUrls, givenCert] of [
-    ['source', config.sourcePeers, config.peerCertFile],
-    ['dest', config.standbyPeers, config.standbyPeerCertFile],
-  ] as const) {
-    const [client, pki] = [identities[side], pkiOf(side, flags)?.peer];
-    const urls = givenUrls.length > 0 ? givenUrls : peerUrlsOf(facts[side] ?? NO_MEMBERS);
-    if (!client || !pki || givenCert !== undefined || !urls.some(isSecure)) continue;
-    const name = `${side}-peer` as const;
-    const peer = await preparePeerIdentity({ ...common, name, pki, client, urls }, files);
-    if (peer !== undefined) identities[name] = peer;
-  }
-  return identities;
-}
-
-/** If a request must be signed elsewhere, keeps the identities for the next run, and returns the outcome. */
-function keepRequests(
-  flags: InitFlags,
-  identities: Facts['identities'],
-  files: NewFiles,
-): Outcome | undefined {
-  const unsigned = OPTION_PREFIXES.flatMap(side => {
-    const peer = identities[`${side}-peer`];
-    const { request, cert } = peer ?? identities[side] ?? {};
-    const ca = pkiOf(side, flags)?.[peer ? 'peer' : 'client'].ca;
-    return ca && request && cert && !exists(cert) ? { side, ca, request, cert } : [];
-  });
-  if (unsigned.length === 0) return undefined;
-  files.keep(Object.values(identities).flatMap(identity => Object.values(identity)));
-  return { kind: 'unsigned', unsigned, identities };
-}
-
-function pkiOf(side: OptionPrefix, flags: InitFlags): PkiFolder | undefined {
-  const folder = flags[`${side}Pki`];
-  return folder === undefined ? undefined : readPkiFolder(folder, side);
-}
-
-/** Members check both the host that they dial, and the address that etcd-syncer connects from. */
-async function certificateHosts(options: InitOptions, given: Settings): Promise<string[]> {
-  const { config } = contextWith(options, given);
-  const urls = [
-    ...config.sourcePeers,
-    ...config.standbyPeers,
-    ...config.ensemble,
-    ...config.sourceClientEndpoints,
-  ];
-  const etcdSides = OPTION_PREFIXES.filter(side =>
-    side === 'dest' ? config.destEndpoints.length > 0 : config.source !== 'zookeeper',
-  );
-  for (const side of etcdSides)
-    urls.push(...(await previewPeerUrls(side, options, given)), ...config[`${side}Endpoints`]);
-  const isGiven = (given.initialAdvertisePeerUrls ?? given.listenPeerUrls) !== undefined;
-  const advertised = isGiven ? advertiseUrls(config).filter(url => !isWildcard(url)) : [];
-  const named = hostsOf(advertised).map(host => host.replace(/^\[|\]$/g, ''));
-  const hosts = [...new Set([...named, ...(await addressesToward(urls))])];
-  if (hosts.length > 0) return hosts;
-  const text = `this host has no route to ${urls.join(', ')}, so its address is not known: correct the endpoints, or set --initial-advertise-peer-urls`;
-  throw new SyncerError('CONFIG_INVALID', text);
-}
-
-/** Borrows a certificate from the PKI folder. Without one that works, the peer URLs stay unknown. */
-async function previewPeerUrls(
-  side: OptionPrefix,
-  options: InitOptions,
-  given: Settings,
-): Promise<string[]> {
-  const pki = pkiOf(side, options.flags)?.client;
-  if (pki !== undefined && pki.pair === undefined) return [];
-  const borrowed = clientSettings(side, { ca: pki?.ca, ...pki?.pair });
-  try {
-    return await listPeerUrls(side, contextWith(options, { ...borrowed, ...given }));
-  } catch (error) {
-    if (pki && error instanceof SyncerError && ['TLS_FILES', 'TLS_REFUSED'].includes(error.code))
-      return [];
-    throw error;
-  }
-}
-
 async function surveyHost(
   { out, reserved }: Placed,
   config: Config,
@@ -386,13 +260,4 @@ async function surveyHost(
     dataDir: dataDirFor(out),
     standbyPasswordFile: join(credentialsFolder(out), 'standby-password'),
   };
-}
-
-function clientSettings(side: OptionPrefix, { ca, cert, key }: TlsFiles = {}): Settings {
-  return { [`${side}Cacert`]: ca, [`${side}Cert`]: cert, [`${side}Key`]: key };
-}
-
-function contextWith({ environment, logger }: InitOptions, settings: Settings): Context {
-  const config = withImpliedSource(loadConfig(settings, environment), settings);
-  return { config, environment, logger };
 }

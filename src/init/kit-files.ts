@@ -43,7 +43,7 @@ export async function writeKit(request: KitRequest, files: NewFiles): Promise<Ki
   const service = loadSettings({ config: out }, {});
   const folder = kitFolderOf(out);
   const existing = readIfExists(join(folder, KIT_CONFIG));
-  if (existing !== undefined && !isWrittenByInit(existing)) refuseExisting(folder);
+  if (existing && !isWrittenByInit(existing)) refuseExisting(join(folder, KIT_CONFIG));
   const put: Put = (name, text) => {
     files.replace(join(folder, name), text);
     return name;
@@ -63,6 +63,14 @@ export async function writeKit(request: KitRequest, files: NewFiles): Promise<Ki
   }
   put(KIT_CONFIG, kitText(kitChoices(service, settings)));
   return { folder, isBoundToHost };
+}
+
+/** Returns the kit that an earlier run has completed. */
+export async function findKit(out: string): Promise<Kit | undefined> {
+  const folder = kitFolderOf(out);
+  if (!readIfExists(join(folder, KIT_CONFIG))) return undefined;
+  const bound = OPTION_PREFIXES.map(side => namesHosts(join(folder, `${side}-peer.crt`)));
+  return { folder, isBoundToHost: (await Promise.all(bound)).includes(true) };
 }
 
 async function copyCredentials(config: Config, put: Put): Promise<Settings> {

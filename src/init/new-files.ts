@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import {
+  appendFileSync,
   closeSync,
   existsSync,
   fsyncSync,
@@ -15,12 +16,17 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
+import { isDryRun, unwrittenFiles } from '../base/util/dry-run.ts';
 import { syncDirectorySync } from '../base/util/files.ts';
+import { compareTexts, differenceError } from './difference.ts';
 
 /** The packages install a copy as the service's configuration. The container image has neither. */
 const SAMPLE = new URL('../../deploy/systemd/config.yaml', import.meta.url);
 
-/** Creates private files. Disposal removes those that were not kept, and the folders made for them. */
+/**
+ * Creates private files, or in a dry run only pretends to. Disposal removes those that were not kept,
+ * and the folders made for them.
+ */
 export class NewFiles {
   /** Each folder comes before its contents. */
   #created: { readonly path: string; readonly isFolder: boolean }[] = [];
@@ -29,8 +35,11 @@ export class NewFiles {
   /** Accepts a file that already has this text, as after an earlier run. Throws CONFIG_FILE. */
   write(path: string, text: string): void {
     try {
-      if (readIfExists(path) === text) return;
-      refuseExisting(path);
+      const existing = readIfExists(path);
+      if (existing === text) return;
+      // An interrupted run may have left an empty file.
+      if (existing === '') this.setAside(path);
+      refuseExisting(path, text);
       this.#makeFolder(dirname(path));
       this.#create(path, text);
     } catch (error) {
@@ -57,22 +66,29 @@ export class NewFiles {
   /** Makes way for a new file. Disposal puts the old one back, unless the new one was kept. */
   setAside(path: string): void {
     const backup = `${path}.${randomUUID()}`;
+    unwrittenFiles()?.set(path, undefined);
     try {
-      renameSync(path, backup);
+      if (!isDryRun()) renameSync(path, backup);
     } catch (error) {
       throw fileError(path, error);
     }
     this.#setAside.push({ path, backup });
   }
 
-  /** Keeps the given files with their folders, or else everything. */
-  keep(paths: readonly string[] = this.#created.map(({ path }) => path)): void {
+  /** Keeps the given files with their folders, or else everything. Returns the files that were new among them. */
+  keep(paths: readonly string[] = this.#created.map(({ path }) => path)): string[] {
+    const written = this.#created.filter(({ path, isFolder }) => !isFolder && paths.includes(path));
     this.#created = this.#created.filter(
       ({ path }) => !paths.some(kept => kept === path || kept.startsWith(`${path}/`)),
     );
+    return written.map(({ path }) => path);
   }
 
   #create(path: string, text: string): void {
+    if (unwrittenFiles()?.set(path, text)) {
+      this.#created.push({ path, isFolder: false });
+      return;
+    }
     const file = openSync(path, 'wx', 0o600);
     // Listed before it is written, or else the next run could accept a file that was never synced.
     this.#created.push({ path, isFolder: false });
@@ -86,7 +102,7 @@ export class NewFiles {
   }
 
   #makeFolder(path: string): void {
-    if (exists(path)) return;
+    if (isDryRun() || exists(path)) return;
     this.#makeFolder(dirname(path));
     mkdirSync(path, { mode: 0o700 });
     this.#created.push({ path, isFolder: true });
@@ -94,6 +110,10 @@ export class NewFiles {
   }
 
   [Symbol.dispose](): void {
+    if (isDryRun()) {
+      for (const { path } of this.#created) unwrittenFiles()?.delete(path);
+      return;
+    }
     for (const { path, isFolder } of this.#created.toReversed())
       (isFolder ? removeEmpty : rmSync)(path);
     for (const { path, backup } of this.#setAside) {
@@ -111,6 +131,7 @@ function removeEmpty(folder: string): void {
 
 /** Also true for a dangling symbolic link. Throws CONFIG_FILE if the folder cannot be read. */
 export function exists(path: string): boolean {
+  if (unwrittenFiles()?.has(path)) return unwrittenFiles()?.get(path) !== undefined;
   try {
     return lstatSync(path, { throwIfNoEntry: false }) !== undefined;
   } catch (error) {
@@ -122,7 +143,16 @@ export function exists(path: string): boolean {
 export function readIfExists(path: string): string | undefined {
   if (!exists(path)) return undefined;
   try {
-    return readFileSync(path, 'utf8');
+    return unwrittenFiles()?.get(path) ?? readFileSync(path, 'utf8');
+  } catch (error) {
+    throw fileError(path, error);
+  }
+}
+
+/** Throws CONFIG_FILE. */
+export function append(path: string, text: string): void {
+  try {
+    if (!isDryRun()) appendFileSync(path, text, { flush: true });
   } catch (error) {
     throw fileError(path, error);
   }
@@ -132,10 +162,12 @@ function fileError(path: string, error: unknown): SyncerError {
   return new SyncerError('CONFIG_FILE', `${path}: ${errorText(error)}`, {}, { cause: error });
 }
 
-export function refuseExisting(path: string): void {
-  if (!exists(path)) return;
-  const text = `${path} exists, and init overwrites no file: move it away, or choose another --out`;
-  throw new SyncerError('CONFIG_FILE', text);
+/** Throws CONFIG_FILE with the differences from `wanted`, which is empty if there should be no file. */
+export function refuseExisting(path: string, wanted = ''): void {
+  const existing = readIfExists(path);
+  if (existing === undefined) return;
+  const advice = 'correct the command, move the file away, or choose another --name or --out';
+  throw differenceError(path, compareTexts(path, existing, wanted), advice);
 }
 
 /** Returns true if replacing the file loses nothing. Throws CONFIG_FILE. */

@@ -26,6 +26,8 @@ export interface GatewayRenewal
   readonly config: Config;
   /** False if the gateway's file had the login already. */
   readonly isChanged: boolean;
+  /** Those that were written. */
+  readonly files: readonly string[];
   /** True if the service's --dest-keep-users has yet to list the gateway's user. */
   readonly mustKeepUser: boolean;
 }
@@ -59,7 +61,7 @@ export async function renewGateway(
     const needed = new Set([...listed, passwordFile, ...(unit ? [dropInOf(unit)] : [])]);
     files.replace(fileList, `${[...needed].join('\n')}\n`);
   }
-  files.keep();
+  const written = files.keep();
   const mustKeepUser =
     config.mode === 'mirror' &&
     mustKeepGatewayUser(facts) &&
@@ -70,6 +72,7 @@ export async function renewGateway(
     passwordFile,
     config,
     isChanged,
+    files: written,
     mustKeepUser,
     // A password file that the operator has moved is not missing.
     login: { ...login, needsPassword: login.needsPassword && isChanged },

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { errorText, SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import type { Side } from '../base/model/side.ts';
 import { readSecretFile } from '../base/secret-file.ts';
+import { isDryRun } from '../base/util/dry-run.ts';
 import { type Cluster, destinationCluster, sourceCluster } from '../clusters/cluster.ts';
 import { decideRoles } from '../clusters/primary/roles.ts';
 import type { Context } from '../config/context.ts';
@@ -48,7 +49,7 @@ export async function renewPasswords(context: Context, kitFolder: string): Promi
     throw new SyncerError('CONFIG_INVALID', text);
   }
   using client = await clusterAt(before, change.side).connect();
-  await client.setOwnPassword(change.password);
+  if (!isDryRun()) await client.setOwnPassword(change.password);
   return true;
 }
 

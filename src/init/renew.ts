@@ -7,6 +7,7 @@ import type { Side } from '../base/model/side.ts';
 import { type CertificateExpiry, readFileExpiries } from '../base/tls/certificate-expiry.ts';
 import { type PortFiles, readPkiFolder } from '../base/tls/pki-folder.ts';
 import { privateKeyOf, readPem } from '../base/tls/tls-files.ts';
+import { isDryRun, unwrittenFiles } from '../base/util/dry-run.ts';
 import { syncDirectory } from '../base/util/files.ts';
 import { isArchiveOnly } from '../config/configuration.ts';
 import type { Context } from '../config/context.ts';
@@ -49,6 +50,8 @@ interface CertificateRenewal {
 export interface Renewal extends CertificateRenewal {
   /** Absent on a gateway's host, and without a standby. */
   readonly kit?: Kit;
+  /** The files of the kit that were written. */
+  readonly kitFiles?: readonly string[];
   readonly hasSetPassword?: boolean;
   readonly gateway?: GatewayRenewal | undefined;
 }
@@ -69,8 +72,8 @@ export async function renew(out: string, flags: InitFlags, logger: Logger): Prom
   using files = new NewFiles();
   const request = { out, flags: { issueCertificates: true, ...flags }, peerUrls };
   const kit = await writeKit(request, files);
-  files.keep();
-  return { ...renewal, kit, hasSetPassword, gateway: await renewGateway(out, context) };
+  const kitFiles = files.keep();
+  return { ...renewal, kit, kitFiles, hasSetPassword, gateway: await renewGateway(out, context) };
 }
 
 /** Leaves out a cluster that does not respond. */
@@ -136,7 +139,7 @@ export async function renewCertificates(
   }
   for (const [path, text] of texts) await replaceKeepingAccess(path, text);
   // Until all are signed, the command is repeated, and must not ask for these again.
-  if (unsigned.length === 0)
+  if (unsigned.length === 0 && !isDryRun())
     for (const path of texts.keys()) await rm(signedPath(path), { force: true });
   const expiries = await readFileExpiries(issued.map(({ cert }) => ({ cert })));
   return { renewed: [...texts.keys()], unsigned, expiries };
@@ -194,6 +197,7 @@ function withLaterExpiry(
 
 /** The service may run as another user, and must be able to read the file at every moment. */
 async function replaceKeepingAccess(link: string, text: string): Promise<void> {
+  if (unwrittenFiles()?.set(link, text)) return;
   try {
     const path = await realpath(link);
     const { mode, uid, gid } = await stat(path);

@@ -1,7 +1,13 @@
 import { resolve } from 'node:path';
 import { SyncerError } from '../base/errors/errors.ts';
+import type { Logger } from '../base/logger.ts';
 import { inheritCredentials } from '../config/etcdctl.ts';
-import { type GivenFlags, loadSettings, type OptionPrefix } from '../config/load.ts';
+import {
+  type GivenFlags,
+  type LoadedConfig,
+  loadSettings,
+  type OptionPrefix,
+} from '../config/load.ts';
 import { type Config, environmentName, type OptionName } from '../config/options.ts';
 import { impliesTls, withScheme } from '../config/schemes.ts';
 import { isBucket } from '../history/archive/stores/open-store.ts';
@@ -34,6 +40,14 @@ export interface InitFlags extends GivenFlags {
   /** Only ever an answer: there is no such flag. */
   readonly sourcePassword?: string;
   readonly destPassword?: string;
+}
+
+export interface Request {
+  /** The absolute path of the configuration file. */
+  readonly out: string;
+  readonly flags: InitFlags;
+  readonly environment: NodeJS.ProcessEnv;
+  readonly logger: Logger;
 }
 
 export interface Question {
@@ -114,6 +128,24 @@ export function readGiven(flags: InitFlags, environment: NodeJS.ProcessEnv): Giv
     passwords[side] = password;
   }
   return { settings, passwords };
+}
+
+/** Returns the variable of etcdctl's from which `readGiven` takes the source's password, if it does. */
+export function inheritedPasswordVariable(
+  flags: InitFlags,
+  environment: NodeJS.ProcessEnv,
+): string | undefined {
+  const login = withEtcdctl(flags, environment).sourceUser;
+  if (login === flags.sourceUser || !String(login).includes(':')) return undefined;
+  return login === environment.ETCDCTL_USER ? 'ETCDCTL_USER' : 'ETCDCTL_PASSWORD';
+}
+
+/** Returns what a configuration file sets. */
+export function settingsIn({ settings }: LoadedConfig): Settings {
+  const set = settings.filter(({ origin }) => origin === 'file');
+  return Object.fromEntries(
+    set.map(({ name, option, given, value }) => [name, option.kind === 'text' ? given : value]),
+  );
 }
 
 /** Resolves the folder and the store's address, since the service has another working directory and environment. */

@@ -1,6 +1,7 @@
 import { chmodSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { isWorldReadable } from '../base/secret-file.ts';
+import { isDryRun } from '../base/util/dry-run.ts';
 import { environmentName, OPTIONS, type OptionName } from '../config/options.ts';
 import { credentialLines } from '../config/systemd.ts';
 import type { Identity } from './certificates.ts';
@@ -57,5 +58,5 @@ export function filesIn(settings: Settings): (readonly [OptionName, string])[] {
 }
 
 function addMode(path: string, bits: number): void {
-  chmodSync(path, statSync(path).mode | bits);
+  if (!isDryRun()) chmodSync(path, statSync(path).mode | bits);
 }

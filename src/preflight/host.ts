@@ -15,6 +15,7 @@ import { createLogger } from '../base/logger.ts';
 import type { PathProbe } from '../base/net/black-hole.ts';
 import { withTask } from '../base/tasks.ts';
 import { diskUsage } from '../base/util/disk-usage.ts';
+import { isDryRun } from '../base/util/dry-run.ts';
 import { diskSpaceShortage, freeBytes } from '../base/util/files.ts';
 import { percentilesOf } from '../base/util/percentiles.ts';
 import { formatBytes, formatCountOf } from '../base/util/units.ts';
@@ -152,6 +153,7 @@ async function describeFreeSpace(dir: string): Promise<Finding> {
 }
 
 async function checkFsync(dir: string): Promise<Finding> {
+  if (isDryRun()) return skipped('disk', 'a dry run writes no test file');
   const path = join(dir, `.etcd-syncer-preflight-${process.pid}`);
   // A killed process may have left the file behind.
   await rm(path, { force: true });

@@ -136,12 +136,18 @@ describe('a new folder', () => {
     return { dir, prepare, key: join(dir, 'a.archive-key.txt') };
   }
 
-  test('gets a private key, which a second run leaves alone', async () => {
+  test('gets a private key, which a run after an interruption uses again', async () => {
     const { prepare, key } = setUp();
     const recipient = (await prepare())?.newKey?.recipient ?? '';
-    await expect(prepare()).rejects.toThrow('may be the only key of an archive');
+    expect((await prepare())?.newKey?.recipient).toBe(recipient);
     expect(await readIdentities(key)).toMatchObject([{ fingerprint: fingerprintOf(recipient) }]);
     expect(statSync(key).mode & 0o777).toBe(0o600);
+  });
+
+  test('leaves a file alone that is not such a key', async () => {
+    const { prepare, key } = setUp();
+    writeFileSync(key, 'encrypted');
+    await expect(prepare()).rejects.toThrow('may be the only key of an archive');
   });
 
   test('is removed with the key after a failed attempt', async () => {

@@ -1,4 +1,4 @@
-import { readdirSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { errorText, SyncerError } from '../errors/errors.ts';
 
@@ -68,6 +68,10 @@ export function readPkiFolder(folder: string, side: 'source' | 'dest'): PkiFolde
     };
   };
   return { client: filesFor('client'), peer: filesFor('peer') };
+}
+
+export function hasAuthority(folder: string): boolean {
+  return NAMES.client.ca.some(name => existsSync(resolve(folder, name)));
 }
 
 export function keyNameOf(certificate: string): string {

@@ -2,6 +2,7 @@ import { stat } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { errorText, isAbort, SyncerError, toSyncerError } from '../errors/errors.ts';
 import type { Logger } from '../logger.ts';
+import { unwrittenFiles } from '../util/dry-run.ts';
 import {
   findExpiredCertificates,
   loadTlsFiles,
@@ -173,7 +174,7 @@ function reasonOf(failure: unknown): string {
 async function stampOf(files: TlsFiles): Promise<string> {
   const stamps: string[] = [];
   for (const path of [files.ca, files.cert, files.key]) {
-    if (path === undefined) continue;
+    if (path === undefined || unwrittenFiles()?.has(path)) continue;
     try {
       const { mtimeMs, ino, size } = await stat(path);
       stamps.push(`${mtimeMs}:${ino}:${size}`);

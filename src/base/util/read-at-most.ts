@@ -1,7 +1,10 @@
 import { closeSync, createReadStream, openSync, readSync } from 'node:fs';
+import { unwrittenFiles } from './dry-run.ts';
 
 /** Returns the beginning of a file. It reads sequentially, so that the path may be a pipe. */
 export function readAtMost(path: string, maxBytes: number): Buffer {
+  const unwritten = unwrittenFiles()?.get(path);
+  if (unwritten !== undefined) return Buffer.from(unwritten).subarray(0, maxBytes);
   const buffer = Buffer.alloc(maxBytes);
   const file = openSync(path, 'r');
   try {
@@ -18,6 +21,8 @@ export function readAtMost(path: string, maxBytes: number): Buffer {
 
 /** Reads a file that should be small. Throws as soon as it exceeds the limit, even if it is a device or a pipe. */
 export async function readSmallFile(path: string, maxMiB = 1): Promise<Buffer> {
+  const unwritten = unwrittenFiles()?.get(path);
+  if (unwritten !== undefined) return Buffer.from(unwritten);
   const bytes = await readUnlessLonger(createReadStream(path), maxMiB * 1024 ** 2);
   if (bytes === undefined) throw new Error(`the file is larger than the limit of ${maxMiB} MiB`);
   return bytes;

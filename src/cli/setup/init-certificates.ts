@@ -6,6 +6,7 @@ import type { Unsigned } from '../../init/certificates.ts';
 import type { Facts } from '../../init/facts.ts';
 import type { Renewal } from '../../init/renew.ts';
 import { OPTION_PREFIXES, SIDE_NAMES } from '../../init/request.ts';
+import type { Step } from './init-steps.ts';
 
 /* What `init` prints about certificates. */
 
@@ -36,18 +37,17 @@ export function signingCommands(unsigned: readonly Unsigned[]): string[] {
   });
 }
 
-export function signingSteps(unsigned: readonly Unsigned[]): string[] {
+export function signingSteps(unsigned: readonly Unsigned[]): Step[] {
+  if (unsigned.length === 0) return [];
   return [
-    '',
-    ...signingCommands(unsigned),
-    '',
-    'Next: put each certificate at its -out path on this host, and repeat this command.',
+    ...unsigned.map(request => signingCommands([request])),
+    ['Put each certificate at its -out path on this host, and repeat this command.'],
   ];
 }
 
 /** A renewal is done if it leaves no request to sign, and no renewed certificate about to expire. */
 export function describeRenewal(
-  { renewed, unsigned, expiries, kit, hasSetPassword }: Renewal,
+  { renewed, unsigned, expiries, kit, kitFiles = [], hasSetPassword }: Renewal,
   nowMs: number,
 ): { readonly lines: readonly string[]; readonly isDone: boolean } {
   const lines = expiries.map(
@@ -63,7 +63,9 @@ export function describeRenewal(
   if (hasSetPassword) lines.push('Set the new password at the standby too.');
   if (kit !== undefined)
     lines.push(
-      `Updated the emergency kit in ${kit.folder}. Copy it to its hosts at both sites, and test it there.`,
+      kitFiles.length > 0
+        ? `Updated the emergency kit in ${kit.folder}. Copy it to its hosts at both sites, and test it there.`
+        : `The emergency kit in ${kit.folder} is up to date.`,
     );
   const isShort = expiries.some(
     each => renewed.includes(each.location) && expiresSoon(each, nowMs),
@@ -72,6 +74,5 @@ export function describeRenewal(
     lines.push(
       "A renewed certificate still expires soon. If its CA does too, renew the CA's certificate, and repeat this command.",
     );
-  if (unsigned.length > 0) lines.push(...signingSteps(unsigned));
   return { lines, isDone: !isShort && unsigned.length === 0 };
 }
