@@ -26,8 +26,14 @@ import {
   type Requests,
   withPeerIdentities,
 } from './identities.ts';
-import { dataDirFor, nameOfFile, refuseMemberName } from './naming.ts';
-import { readNeighbors, refuseShared, reservedPorts } from './neighbors.ts';
+import { dataDirFor, impliedName, refuseMemberName } from './naming.ts';
+import {
+  type Neighbors,
+  readNeighbors,
+  refuseShared,
+  refuseTakenAddress,
+  reservedPorts,
+} from './neighbors.ts';
 import { exists, isUntouchedSample, NewFiles } from './new-files.ts';
 import { type Plan, peerUrlsOf, plan } from './plan.ts';
 import { recordText } from './record.ts';
@@ -55,6 +61,7 @@ export interface InitOptions extends Request {
 
 /** With what is known about this configuration's files, and about the host's others. */
 interface Placed extends InitOptions {
+  readonly neighbors: Neighbors;
   readonly reserved: readonly number[];
   /** Lines for the summary. */
   readonly notes: readonly string[];
@@ -84,7 +91,7 @@ export async function initialize(options: InitOptions): Promise<Outcome> {
   if (existing?.isSettled) return { kind: 'unchanged', config: existing.loaded.config };
   using files = new NewFiles();
   const notes: string[] = [];
-  const name = settings.name ?? nameOfFile(out, environment);
+  const name = settings.name ?? impliedName(out, environment);
   let given: Settings = { ...settings, ...(name && { name }) };
   for (const side of OPTION_PREFIXES.filter(each => passwords[each])) {
     const stored = existing?.loaded.config[`${side}PasswordFile`];
@@ -112,9 +119,12 @@ export async function initialize(options: InitOptions): Promise<Outcome> {
     existing || given.dataDir !== undefined ? config.dataDir : new DataDir(dataDirFor(out));
   const neighbors = readNeighbors(out, environment);
   refuseShared({ ...config, dataDir }, neighbors);
-  const reserved = [...reservedPorts(neighbors), portOf(String(flags.metricsAddr))];
+  const reserved = [
+    ...reservedPorts(neighbors),
+    ...(flags.metricsAddr ? [portOf(String(flags.metricsAddr))] : []),
+  ];
   notes.push(...neighbors.warnings);
-  const placed = { ...options, reserved, notes, requested: settings, existing };
+  const placed = { ...options, neighbors, reserved, notes, requested: settings, existing };
   const isNewPair = given.checkpointPrefix === undefined && !exists(dataDir.identity.path);
   if (config.source === 'zookeeper') {
     const ensemble = { clusterId: await surveyEnsemble(context) };
@@ -157,6 +167,7 @@ async function writePlan(
   writeStandbyPassword(all, facts.host, files);
   const loaded = loadSettings(all, environment);
   validate(loaded);
+  refuseTakenAddress(loaded.config, options.neighbors);
   if (isUntouchedSample(out)) files.setAside(out);
   const text = configText(chosen.choices);
   files.write(out, text + recordText(requested, flags, all, new Date()));

@@ -17,7 +17,7 @@ export function fileForName(given: unknown, environment: NodeJS.ProcessEnv): str
 }
 
 /** Returns the name by which commands find this file, if there is one. */
-export function nameOfFile(out: string, environment: NodeJS.ProcessEnv): string | undefined {
+export function impliedName(out: string, environment: NodeJS.ProcessEnv): string | undefined {
   const { dir, name, ext } = parse(out);
   const isNamed = configFolders(environment).includes(dir) && ext === '.yaml' && isConfigName(name);
   return isNamed ? name : undefined;

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import {
   appendFileSync,
+  chmodSync,
   closeSync,
   existsSync,
   fsyncSync,
@@ -18,6 +19,7 @@ import { dirname, join } from 'node:path';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { isDryRun, unwrittenFiles } from '../base/util/dry-run.ts';
 import { syncDirectorySync } from '../base/util/files.ts';
+import { SYSTEM_FOLDER } from '../config/names.ts';
 import { compareTexts, differenceError } from './difference.ts';
 
 /** The packages install a copy as the service's configuration. The container image has neither. */
@@ -106,6 +108,8 @@ export class NewFiles {
     this.#makeFolder(dirname(path));
     mkdirSync(path, { mode: 0o700 });
     this.#created.push({ path, isFolder: true });
+    // As the package has it, whatever the umask: dynamic users read it, and `status --all` lists it.
+    if (path === SYSTEM_FOLDER) chmodSync(path, 0o755);
     syncDirectorySync(dirname(path));
   }
 
