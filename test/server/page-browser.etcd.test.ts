@@ -151,9 +151,10 @@ test('the page gives the three answers in every state, and a phone breaks no tim
       const { lag_seconds } = required(status.overview, 'the overview').link;
       const lag = lag_seconds === undefined ? 'unknown' : `behind ${formatSeconds(lag_seconds)}`;
       expect(await textOf(browser, 'chart-lag')).toContain(`Lag${lag}`);
-      const asOf = `document.querySelector('#data-text time')?.dateTime`;
+      const asOf = `document.querySelector('#data-detail time')?.dateTime`;
       const time = status.overview?.standby_data.as_of;
       expect(await browser.evaluate(asOf)).toBe(time && formatTime(time));
+      if (time) expect(await textOf(browser, 'data-text')).toMatch(/^Up to date$| old$/);
       await browser.evaluate(`document.querySelector('details').open = true`);
       const broken = `[...document.querySelectorAll('time')].filter(time => time.getClientRects().length > 1).length`;
       expect(await browser.evaluate(broken), `${mode} ${state}`).toBe(0);
@@ -161,6 +162,29 @@ test('the page gives the three answers in every state, and a phone breaks no tim
     }
   }
   expect(browser.problems).toEqual([]);
+});
+
+test('a flag in a sentence is not broken at any width', async () => {
+  await using browser = await Browser.start(chromium);
+  const promotion_options = { skip_compaction: true };
+  const { status, history } = recorded('mirror', 'healthy', () => ({ promotion_options }));
+  await browser.open(await serve(status, history));
+  await expect
+    .poll(() => textOf(browser, 'failover-detail'), POLL_OPTIONS)
+    .toContain('--skip-compaction');
+  const rowsAtEachWidth = `(() => {
+    const detail = document.getElementById('failover-detail');
+    const texts = document.createTreeWalker(detail, NodeFilter.SHOW_TEXT);
+    while (texts.nextNode() && !texts.currentNode.data.includes('--skip'));
+    const [range, at] = [new Range(), texts.currentNode.data.indexOf('--skip')];
+    range.setStart(texts.currentNode, at);
+    range.setEnd(texts.currentNode, at + '--skip-compaction'.length);
+    return Array.from({ length: 40 }, (_, i) => {
+      detail.style.width = 200 + 5 * i + 'px';
+      return range.getClientRects().length;
+    });
+  })()`;
+  expect(await browser.evaluate(rowsAtEachWidth)).toEqual(Array(40).fill(1));
 });
 
 test('the arrow keys select individual points of a chart', async () => {
@@ -313,7 +337,7 @@ function exampleHistory(factor: number): HistoryResponse {
 test('the page of an archive alone says what a restore would give, and shows no standby', async () => {
   using archive = await TestArchive.create();
   await using primary = await EtcdCluster.start({ programs: both.source });
-  const from = ['--join', `--source-endpoints=${primary.endpoints}`];
+  const from = ['--join', '--name=billing', `--source-endpoints=${primary.endpoints}`];
   await using syncer = await Syncer.create([...from, ...archive.writerFlags]);
   syncer.start();
   await syncer.until(status => status.archive?.proven_at !== undefined);
@@ -321,9 +345,12 @@ test('the page of an archive alone says what a restore would give, and shows no 
   await browser.size(1240, 900, 'light');
   await browser.open(`http://${syncer.httpAddress}/`);
   await expect
-    .poll(() => textOf(browser, 'archive-text'), POLL_OPTIONS)
-    .toMatch(/^Would lose .*; back to .*; proven/);
+    .poll(() => textOf(browser, 'archive-detail'), POLL_OPTIONS)
+    .toMatch(/^It goes back to .*; proven/);
+  expect(await textOf(browser, 'archive-text')).toMatch(/^Would lose [^;]*$/);
   expect(await textOf(browser, 'verdict-text')).toContain('private key has not been tried');
+  expect(await textOf(browser, 'name')).toBe('billing');
+  expect(await browser.evaluate('document.title')).toMatch(/^! billing: /);
   expect(await textOf(browser, 'periods')).toContain('can be restored');
   expect(await browser.evaluate('document.body.innerText')).not.toMatch(
     /standby|failover|undefined/i,

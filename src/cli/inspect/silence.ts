@@ -57,7 +57,7 @@ export async function explainSilence(config: Config, error?: SyncerError): Promi
   return {
     service: 'not-running',
     ...(since && { since }),
-    detail: since ? `It last ran at about ${formatTime(since)}.` : '',
+    detail: since ? `It was last known to run at ${formatTime(since)}.` : '',
     action: `If it has failed, the last error in its log says why.${start}`,
   };
 }

@@ -63,6 +63,8 @@ let current;
 let lastResponseMs = Date.now();
 /** The verdict from the last successful poll. */
 let lastVerdict = '';
+/** Empty for an installation without a name. */
+let serviceName = '';
 
 void repeat(showStatus, STATUS_MS);
 void repeat(showHistory, HISTORY_MS);
@@ -151,10 +153,15 @@ async function fetchJson(path) {
 
 /** @param {Status | ArchiveStatus} status */
 function render(status) {
+  serviceName = status.name ?? '';
+  setText('name', serviceName);
   Object.assign(document.body.dataset, { mode: status.mode, phase: status.phase });
   if (status.mode === 'archive') {
     showVerdict(status.summary.verdict);
-    setText('phase', status.source.connected ? 'recording' : 'not connected');
+    const { connected, cluster_id, kind } = status.source;
+    setText('phase', connected ? 'recording' : 'not connected');
+    const way = kind === 'raft' ? 'as a raft learner' : 'through a watch';
+    setText('instance', cluster_id ? `reads cluster ${cluster_id} ${way}` : '');
   } else renderPair(status);
   renderArchive(status);
   renderTasks(status);
@@ -179,14 +186,15 @@ function renderPair(status) {
 function showVerdict({ state, text, detail, since, action }, background = '') {
   byId('verdict').dataset.state = state;
   byId('phase').dataset.state = state;
-  setText('verdict-text', text);
+  setRichText('verdict-text', text);
   const began = since === undefined ? '' : `Since ${since}.`;
   setRichText('verdict-detail', `${began} ${detail}`.trim());
   setRichText(
     'verdict-action',
     action === undefined ? '' : `What to do: ${action} ${background}`.trim(),
   );
-  document.title = `${state === 'good' ? '' : '! '}${text} · etcd-syncer`;
+  // A narrow tab shows only the beginning.
+  document.title = `${state === 'good' ? '' : '! '}${serviceName && `${serviceName}: `}${text} · etcd-syncer`;
 }
 
 /** @param {Pick<Status, 'last_errors'>} status */

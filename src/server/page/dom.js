@@ -1,6 +1,7 @@
 import { timeOf } from './format.js';
 
 const ISO_TIME = /(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z)/;
+const HYPHENATED = /(\S*-\S+)/;
 /** A flag or value up to this length fits into a line on a phone. */
 const UNBROKEN_LENGTH = 28;
 
@@ -56,8 +57,20 @@ export function setChildren(id, children) {
 export function rich(words) {
   return words.split('`').flatMap((part, i) => {
     if (i % 2 === 1) return [codeNode(part)];
-    return part.split(ISO_TIME).map((piece, j) => (j % 2 === 1 ? timeNode(piece) : piece));
+    return part
+      .split(ISO_TIME)
+      .flatMap((piece, j) => (j % 2 === 1 ? [timeNode(piece)] : prose(piece)));
   });
+}
+
+/**
+ * @param {string} words
+ * @returns {(string | Node)[]}
+ */
+function prose(words) {
+  return words
+    .split(HYPHENATED)
+    .map((piece, i) => (i % 2 === 1 ? node('span', 'word', piece) : piece));
 }
 
 /** @param {string} command */

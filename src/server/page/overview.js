@@ -1,4 +1,5 @@
 import { byId, node, rich, setChildren, setRichText } from './dom.js';
+import { seconds } from './format.js';
 
 /* Draws the three answers, both clusters with the link between them, and the conditions. */
 
@@ -31,24 +32,44 @@ export function renderOverview({ overview, summary }) {
   byId('copiers-panel').hidden = copiers.length === 0;
   setChildren(
     'copiers',
-    copiers.map(text => node('li', '', text)),
+    copiers.map(text => node('li', '', ...rich(text))),
   );
   const met = overview.conditions.filter(({ state }) => state === 'met');
   const conditions = [...summary.conditions, ...met];
   byId('conditions-panel').hidden = conditions.length === 0;
   setChildren('conditions', conditions.map(conditionItem));
   renderAnswer('primary', summary.primary);
-  renderAnswer('data', summary.standby_data);
+  renderAnswer('data', withAge(summary.standby_data));
   renderAnswer('failover', summary.failover);
   renderCluster('source', overview.source);
   renderCluster('destination', overview.destination);
   renderLink(overview.link);
 }
 
+/**
+ * The page is live, so its headline is the age, and the time moves below that.
+ * @param {Overview['standby_data']} answer
+ */
+function withAge({ state, text, detail, age_seconds: age }) {
+  if (age === undefined) return { state, text, detail };
+  const rest = detail.replace(/^(That is .*? ago|It is up to date.*)\.( |$)/, '');
+  const isCurrent = age === 0 && state === 'good';
+  return {
+    state,
+    text: isCurrent ? 'Up to date' : `${seconds(age)} old`,
+    detail: `${text}. ${rest}`,
+  };
+}
+
 /** @param {Status | ArchiveStatus} status */
 export function renderArchive({ summary }) {
   byId('archive').hidden = summary.archive === undefined;
-  if (summary.archive) renderAnswer('archive', summary.archive);
+  if (summary.archive === undefined) return;
+  // Only the first clause is short enough for a headline.
+  const { state, text, detail } = summary.archive;
+  const [loss = '', ...rest] = text.split('; ');
+  const reach = rest.length > 0 ? `It goes ${rest.join('; ')}. ` : '';
+  renderAnswer('archive', { state, text: loss, detail: reach + detail });
 }
 
 /** @param {Pick<Status, 'tasks'>} status */
@@ -124,7 +145,7 @@ function taskItem({ step, detail, done = 0, total, stalled }) {
 /** @param {import('../../promotion/restarts.ts').Restart} restart */
 function restartItem({ clients, reason, remedy }) {
   const advice = remedy === undefined ? [] : rich(` To avoid that, ${remedy}.`);
-  return node('li', '', node('strong', '', clients), `: ${reason}.`, ...advice);
+  return node('li', '', node('strong', '', clients), ...rich(`: ${reason}.`), ...advice);
 }
 
 /** @param {Overview['conditions'][number]} condition */

@@ -36,7 +36,7 @@ export interface Health {
   readonly verdict: Omit<Verdict, 'side' | 'next_step'>;
   readonly primary?: string | undefined;
   readonly standby?: {
-    /** The time since the standby last had every write. */
+    /** How many seconds of the primary's writes it may lack. */
     readonly age_seconds?: number | undefined;
     /** The standby has become the primary, and none has replaced it. */
     readonly promoted?: true;
@@ -110,7 +110,6 @@ export function healthOf(
   }
   const { overview, archive } = status;
   const { cluster } = overview.primary;
-  const { as_of } = overview.standby_data;
   // Only the summary's advice covers an outage, and only the whole verdict has the unmet conditions.
   const { action } = summaryOf(status).verdict;
   const { side: _, next_step: __, ...verdict } = status.verdict;
@@ -119,7 +118,7 @@ export function healthOf(
     verdict: { ...verdict, ...(action && { action }) },
     primary: cluster && overview[cluster].name,
     standby: {
-      age_seconds: as_of === undefined ? undefined : Math.max(0, nowMs - Date.parse(as_of)) / 1_000,
+      age_seconds: overview.standby_data.age_seconds,
       ...(situationOf(status) === 'promoted' && { promoted: true }),
       can_fail_over: overview.failover.answer,
     },

@@ -12,6 +12,7 @@ import { openSocket } from '../../../server/admin-client.ts';
 import type { ArchiveServiceStatus } from '../../../server/status/archive-service.ts';
 import type { AssessedStatus } from '../../../server/status/status.ts';
 import { capitalize } from '../../../status/assessment.ts';
+import { DataDir } from '../../../storage/data-dir/data-dir.ts';
 import { type HostConfiguration, listConfigurations } from '../../pair/find/find-options.ts';
 import { requireOwnDirectory } from '../../pair/own-directory.ts';
 import { openService } from '../../pair/own-service.ts';
@@ -79,9 +80,11 @@ async function surveyOne(each: HostConfiguration): Promise<Row> {
     silentHealth(deadline.aborted ? HUNG : failureOf(error), each),
   );
   const { verdict } = health;
-  const action =
-    verdict.action &&
-    completeCommands(verdict.action, flags.dataDir ? { dataDir: flags.dataDir } : flags);
+  const { config, dataDir } = flags;
+  // Stored options are selected by their data directory.
+  const isStored = dataDir && config === new DataDir(String(dataDir)).options.path;
+  const given = config && !isStored ? { config } : { dataDir };
+  const action = verdict.action && completeCommands(verdict.action, given);
   return { name, selector, ...health, verdict: { ...verdict, ...(action && { action }) } };
 }
 

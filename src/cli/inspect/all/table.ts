@@ -91,7 +91,7 @@ function widthsOf(lines: readonly (readonly string[])[], total: number): number[
 
 function adviceOf(row: Row, rows: readonly Row[], terminal: Terminal): string[] {
   const { state, text, detail, action } = row.verdict;
-  if (state === 'good' && action === undefined) return [];
+  if (state === 'good') return [];
   const headline = wrap(`${labelOf(row, rows)}: ${text}`, 2, terminal);
   return [
     '',

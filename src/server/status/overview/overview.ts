@@ -3,8 +3,8 @@ import type { PairConfiguration } from '../../../base/model/configuration.ts';
 import type { Side } from '../../../base/model/side.ts';
 import { formatEntries, formatSeconds, formatTime } from '../../../base/util/units.ts';
 import { modeFacts } from '../../../config/mode-facts.ts';
-import { outcomeOf } from '../../../promotion/outcome.ts';
 import { describeCopier } from '../../../promotion/copier-status.ts';
+import { outcomeOf } from '../../../promotion/outcome.ts';
 import { findOldSourceProblem } from '../../../status/old-source-status.ts';
 import {
   configurationIn,
@@ -163,6 +163,7 @@ function describeData(
 ): Overview['standby_data'] {
   const { replicated_at: as_of, lag, destination, replica } = status;
   const unknown = (detail: string) => ({ state: 'unknown', text: 'Unknown', detail }) as const;
+  const secondsSince = (time: string): number => Math.max(0, (nowMs - Date.parse(time)) / 1_000);
   if (situation === 'superseded') return unknown('This process no longer follows the pair.');
   if (situation === 'passive' || (situation === 'changing' && status.ha?.promoting))
     return unknown(askActive(status));
@@ -189,6 +190,7 @@ function describeData(
       const detail = 'That is the last report of the instance that was active.';
       return {
         as_of: reportedAt,
+        age_seconds: secondsSince(reportedAt),
         state: 'warning',
         text: `As of ${formatTime(reportedAt)}`,
         detail,
@@ -201,11 +203,16 @@ function describeData(
       `etcd-syncer last had all of the primary's writes at ${formatTime(caught_up_at)}.`;
     return unknown(sentences(reason, before));
   }
-  const answer = { as_of, state: 'warning', text: `As of ${formatTime(as_of)}` } as const;
+  const seconds = secondsSince(as_of);
+  const answer = {
+    as_of,
+    age_seconds: seconds,
+    state: 'warning',
+    text: `As of ${formatTime(as_of)}`,
+  } as const;
   if (paused) return { ...answer, detail: paused };
   // `as_of` trails the lag by up to one poll. To give both durations would show a contradiction,
   // so the age is given only where the lag does not account for it.
-  const seconds = Math.max(0, (nowMs - Date.parse(as_of)) / 1_000);
   const pending =
     lag.entries > 0 && isBacklogKnown(status) && `${formatEntries(lag.entries)} to apply`;
   const explainedSeconds = lag.seconds + FRESH_SECONDS + (status.source.heartbeat_seconds ?? 0);
@@ -218,11 +225,16 @@ function describeData(
   if (!destination.blocked && lag.seconds <= LAG_WARNING_SECONDS) {
     const keepsUp =
       pending && `It is up to date, apart from the last ${formatSeconds(lag.seconds)}.`;
-    return { ...answer, state: 'good', detail: keepsUp || 'It is up to date.' };
+    return {
+      ...answer,
+      age_seconds: lag.seconds,
+      state: 'good',
+      detail: keepsUp || 'It is up to date.',
+    };
   }
   // The verdict or the condition `lag` has the figures.
   const detail = pending ? 'It has yet to apply newer writes.' : 'It cannot receive newer writes.';
-  return { ...answer, detail };
+  return { ...answer, ...(pending && { age_seconds: lag.seconds }), detail };
 }
 
 /** Says what a promoted cluster has of the old primary's data. */

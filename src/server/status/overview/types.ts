@@ -19,7 +19,11 @@ export interface Overview {
   /** The cluster that clients should write to. `cluster` is absent if that is unknown or changing. */
   readonly primary: Answer & { readonly cluster?: Side | undefined };
   /** The standby has every write that the primary had committed at `as_of`, if that is present. */
-  readonly standby_data: Answer & { readonly as_of?: string | undefined };
+  readonly standby_data: Answer & {
+    readonly as_of?: string | undefined;
+    /** Present with `as_of`: how many seconds of writes it may lack. That is the lag while it keeps up. */
+    readonly age_seconds?: number;
+  };
   /** Whether `promote --accept-loss` would make the standby writable now. */
   readonly failover: Answer & {
     readonly answer: 'yes' | 'no' | 'unknown';
@@ -41,7 +45,7 @@ export interface Overview {
 /** What `status` and the page show first. It is `summary` in /status?summary. */
 export interface Summary {
   readonly primary: Answer;
-  readonly standby_data: Answer;
+  readonly standby_data: Overview['standby_data'];
   readonly failover: Answer;
   /** With --archive: what a restore from it would give. */
   readonly archive?: Answer | undefined;
