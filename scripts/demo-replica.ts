@@ -123,9 +123,10 @@ async function untilWritten(clients: readonly Writers[]): Promise<void> {
 }
 
 async function switchOver(syncer: Syncer, direction: 'over' | 'back', print: Print): Promise<void> {
-  print(`switching ${direction}: etcd-syncer switchover --yes`);
+  const args = ['switchover', `--to=${direction === 'over' ? 'destination' : 'source'}`, '--yes'];
+  print(`switching ${direction}: etcd-syncer ${args.join(' ')}`);
   await syncer.until(({ verdict }) => verdict?.state === 'good');
-  await using command = new Program(['switchover', '--yes', `--data-dir=${syncer.dataDir}`]);
+  await using command = new Program([...args, `--data-dir=${syncer.dataDir}`]);
   if ((await command.exited()) !== 0)
     throw new Error(`switchover: ${command.stdout}${command.stderr}`);
   print(`        ${/^Switchover complete.*/m.exec(command.stdout)?.[0]}`);

@@ -18,7 +18,7 @@ export const ALL_FORMS: readonly CommandForm[] = Object.values(COMMAND_FORMS).fl
 
 const INTRO = `Generated from the tables by which the program admits commands, \`src/mirror/guards/state-table.ts\` and \`src/replica/core/state-table.ts\`.
 
-A command that the state allows still checks the clusters, and the role or condition of the instance that receives it can refuse it too. \`run\`, \`adopt\`, \`bootstrap\`, \`reset\` and \`leave --release-standby\` need a stopped service. \`release\`, \`undo\` and \`promote --confirm-primary\` need no service, and find the state at the clusters themselves. A command that a mode's first state does not list belongs to the other mode. \`bootstrap --snapshot\` is admitted like \`bootstrap --from-source\`, and \`rehearse --end\` like \`promote --undo\`, except that it refuses a real promotion.
+A command that the state allows still checks the clusters, and the role or condition of the instance that receives it can refuse it too. \`run\`, \`adopt\`, \`bootstrap\`, \`reset\` and \`leave --release-standby\` need a stopped service. \`release\`, \`undo\` and \`promote --confirm-primary\` need no service, and find the state at the clusters themselves. A command that a mode's first state does not list belongs to the other mode. \`bootstrap --snapshot\` is admitted like \`bootstrap --from-source\`, and \`rehearse --end\` like \`promote --undo\`, except that it refuses a real promotion. A [repeated command](../api.md#repeating-a-command) that finds its goal reached succeeds without asking for admission, and one that finds its own operation in progress follows it.
 `;
 
 const STEPS_INTRO =

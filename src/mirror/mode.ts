@@ -51,7 +51,7 @@ export const mirror: ModeDefinition = {
   ),
 
   promotion: {
-    losslessAlternative: 'stop its clients, and run `etcd-syncer promote` instead',
+    losslessAlternative: () => 'stop its clients, and run `etcd-syncer promote` instead',
     async loadService(config, request) {
       await requireMirrorConfig(config, process.env);
       const createMode = await loadService();

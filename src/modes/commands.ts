@@ -25,7 +25,7 @@ export interface ModeCommands {
   /** @param active the instance to ask, unless the data directory's own changes are wanted */
   auth(dataDir: DataDir, active: RunningSyncer | undefined): Promise<HeldChanges>;
   /** @param context with the configuration as the operator wrote it */
-  adopt(context: Context, options: AdoptOptions): Promise<AdoptReport>;
+  adopt(context: Context, options: AdoptOptions): Promise<AdoptReport | 'adopted-before'>;
   /** @param confirm called once before any change. It returns false for a dry run. */
   release(
     context: Context,
@@ -109,6 +109,7 @@ export interface BootstrapOptions extends Context {
 }
 
 export interface BootstrapReport {
+  readonly changed: boolean;
   readonly clusterId: bigint;
   readonly index: number;
   readonly revision: number;

@@ -103,7 +103,7 @@ export interface SharedLearnerRemoval {
 /** What `promote` needs of a mode, apart from a running service. */
 interface ModePromotion {
   /** What the operator can do instead of a failover while the primary is serving. */
-  readonly losslessAlternative: string;
+  losslessAlternative(standby: Side): string;
   /**
    * Loads a service that promotes as soon as it runs, for a command that has found none running.
    * Absent if the mode promotes only in a service that stays up.

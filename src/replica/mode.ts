@@ -69,7 +69,7 @@ export const replica: ModeDefinition = {
   ),
 
   promotion: {
-    losslessAlternative: 'run `etcd-syncer switchover` instead',
+    losslessAlternative: standby => `run \`etcd-syncer switchover --to=${standby}\` instead`,
     async fromStandby(context, request, options) {
       const { ReplicaStandbyPromotion } = await import('./standby-only/standby-promotion.ts');
       return new ReplicaStandbyPromotion(context, request, options);

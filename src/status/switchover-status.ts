@@ -1,3 +1,4 @@
+import type { Side } from '../base/model/side.ts';
 import type { Restart } from '../promotion/restarts.ts';
 
 /** With --mode=replica: the direction of replication, and this process's latest switchover. */
@@ -43,6 +44,8 @@ export interface SwitchoverAttempt extends AttemptFields {
     | 'rolling-back'
     | 'completed'
     | 'rolled-back';
+  /** What the configuration calls the cluster `to`. Present until it has an outcome. */
+  readonly to_configured_as?: Side;
   /** Present at the end of `promoting`, once the new source accepts writes. */
   readonly writes_resumed?: true;
   /** How long it took; present once it has an outcome. */

@@ -22,7 +22,7 @@ async function attempt({ isTTY = true, isServing = true, flags = {}, request = {
 }
 
 test('a failover from a serving primary can be interrupted before it begins', async () => {
-  expect(await attempt({})).toContain('`etcd-syncer switchover');
+  expect(await attempt({})).toContain('`etcd-syncer switchover --to=destination');
 });
 
 test.each([

@@ -81,7 +81,7 @@ async function expectOutdatedKit(host: Shell, exitCode: string): Promise<void> {
 }
 
 async function reverse({ syncer, application }: Scene, mode: string): Promise<void> {
-  if (mode === 'replica') await syncer.run('etcd-syncer switchover --yes');
+  if (mode === 'replica') await syncer.run('etcd-syncer switchover --to=destination --yes');
   else await syncer.run('etcd-syncer promote --yes && etcd-syncer failback --yes');
   await untilStatus(syncer, CAN_FAIL_OVER);
   await untilStatus(application, /forwards to the primary \(destination/);

@@ -221,10 +221,7 @@ describe.each(old)('passwords whose hashes the destination drops, %s', (_, sourc
         `--data-dir=${pair.syncer.dataDir}`,
       ]);
     await settle();
-    await expect(settle()).rejects.toMatchObject({
-      code: 3,
-      stderr: expect.stringContaining('AUTH_NOT_HELD'),
-    });
+    expect((await settle()).stdout).toContain('Nothing was changed.');
     expect(await heldNow()).toEqual(['root', ...USERS].filter(name => name !== 'user-1'));
     const { stdout } = await run(process.execPath, [
       MAIN,

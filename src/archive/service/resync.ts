@@ -14,6 +14,7 @@ export interface ArchiveResync {
   readonly cluster_id: string;
   readonly reason: string;
   readonly dry_run: boolean;
+  readonly asked_before: boolean;
 }
 
 interface ResyncRequest {
@@ -42,9 +43,11 @@ export async function requestResync(
       'the primary shows no sign of a restore, and no running service has refused the archive: start the service and check its status, or add --force';
     throw new SyncerError('RESYNC_NOT_NEEDED', text);
   }
+  const asked_before = !refusal && existsSync(dataDir.resyncRequest.path);
   // If only the archive refuses, the recording is right and continues.
-  if (!dryRun) await (refusal ? consentToFollow(dataDir) : dataDir.resyncRequest.write(reason));
-  return { cluster_id: clusterId.toString(16), reason, dry_run: dryRun };
+  if (!dryRun && !asked_before)
+    await (refusal ? consentToFollow(dataDir) : dataDir.resyncRequest.write(reason));
+  return { cluster_id: clusterId.toString(16), reason, dry_run: dryRun, asked_before };
 }
 
 /** Carries out a request, while nothing is recording. The history stays. A crash repeats it. */

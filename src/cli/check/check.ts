@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { type ArchiveResult, describeReport, worstOf } from '../../archive/check/report.ts';
-import { SyncerError } from '../../base/errors/errors.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { limitHeapGrowth } from '../../base/util/heap.ts';
 import { WAIT_SECONDS } from '../../check/check.ts';
@@ -19,12 +19,8 @@ import { addOptions, parseClusterId, parseCount } from '../options/command-optio
 import { loadKeyConfig } from '../options/load-config.ts';
 import { openService } from '../pair/own-service.ts';
 import { ActiveInstance } from '../service/active-instance.ts';
-import {
-  interruptSignal,
-  preferPlainLog,
-  printJson,
-  stderrLogger,
-} from '../terminal/command-io.ts';
+import { addChangingAction, printChange, type Reported } from '../terminal/change.ts';
+import { interruptSignal, preferPlainLog, stderrLogger } from '../terminal/command-io.ts';
 import { print } from '../terminal/print.ts';
 import { checkEachMember } from './each-member.ts';
 import {
@@ -71,7 +67,7 @@ Exit code 0: no differences, or none after the repair; 1: differences or damage 
 replication has stopped, or the archive is stale.`;
 
 export function checkCommand(parent: Command): void {
-  addOptions(parent.command('check'), 'check')
+  const command = addOptions(parent.command('check'), 'check')
     .description('compare the standby and the archive with the primary')
     .option('--only-prefix <prefix>', "compare only the primary's keys under this prefix", '')
     .option('--keys-only', 'compare key names and their leases, but not values')
@@ -134,38 +130,43 @@ export function checkCommand(parent: Command): void {
       "with --snapshot: the primary's cluster ID, if neither the data directory nor the primary can give it",
       parseClusterId,
     )
-    .option('--json', 'print the result as a JSON object')
-    .addHelpText('after', EXAMPLES)
-    .action(async (options: Record<string, unknown> & CheckFlags) => {
-      limitHeapGrowth();
-      preferPlainLog(options);
-      const config = await loadKeyConfig(options);
-      process.exitCode = EXIT_CODES[await checkAll(config, options)];
-    });
+    .addHelpText('after', EXAMPLES);
+  addChangingAction(command, async (options: Record<string, unknown> & CheckFlags) => {
+    limitHeapGrowth();
+    preferPlainLog(options);
+    const config = await loadKeyConfig(options);
+    return await checkAll(config, options);
+  });
 }
 
-/** Checks the archive and the standby, whichever are configured. Returns the worse result. */
-async function checkAll(config: Config, flags: CheckFlags): Promise<ArchiveResult> {
+/** Checks the archive and the standby, whichever are configured. The worse result sets the exit code. */
+async function checkAll(config: Config, flags: CheckFlags): Promise<Reported> {
   const archive = includesArchive(config, flags)
     ? await (await import('./archive.ts')).checkArchiveOf(config, flags)
     : undefined;
   if (archive && flags.json !== true) print(process.stdout, describeReport(archive.report));
-  const standby = archive?.hasStandby === false ? undefined : await check(config, flags);
-  const result = worstOf([
-    archive?.report.result ?? 'equal',
-    standby ? resultOf(standby.report) : 'equal',
-  ]);
-  if (flags.json === true)
-    printJson({
-      ...(standby && checkObject(standby, flags.limit)),
-      result,
-      archive: archive?.report,
-    });
-  else if (standby) {
+  const resultWith = (ofStandby: ArchiveResult) => ({
+    result: worstOf([archive?.report.result ?? 'equal', ofStandby]),
+    archive: archive?.report,
+  });
+  const keepArchive = (cause: unknown): never => {
+    if (archive === undefined) throw cause;
+    const { code, message, details } = toSyncerError(cause);
+    throw new SyncerError(code, message, details, { cause, result: resultWith('unknown') });
+  };
+  const standby =
+    archive?.hasStandby === false ? undefined : await check(config, flags).catch(keepArchive);
+  const found = resultWith(standby ? resultOf(standby.report) : 'equal');
+  process.exitCode = EXIT_CODES[found.result];
+  const changed = standby?.repair?.done !== undefined;
+  const result = { ...(standby && checkObject(standby, flags.limit)), ...found, changed };
+  return printChange(flags, result, () => {
+    if (standby === undefined) return undefined;
     const text = checkText(standby.report, flags.limit, standby.repair);
-    print(process.stdout, archive ? `\nStandby:\n${text}` : text);
-  }
-  return result;
+    // Only a repair has to say that it has changed nothing.
+    if (flags.repair === true) return text;
+    return void print(process.stdout, archive ? `\nStandby:\n${text}` : text);
+  });
 }
 
 type Comparison = Omit<CheckOutcome, 'input'>;

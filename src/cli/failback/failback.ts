@@ -2,14 +2,15 @@ import { type Command, Option } from 'commander';
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
-import type { FailbackStatus } from '../../status/switchover-status.ts';
 import { FAILBACK_PATHS } from '../../server/operations/api.ts';
+import { configuredName } from '../../server/status/status.ts';
 import {
   failbackOf,
   hasFailedBack,
   hasOutcome,
   isPreparing,
 } from '../../server/status/text/failback-text.ts';
+import type { FailbackStatus } from '../../status/switchover-status.ts';
 import { fetchStatus } from '../inspect/status.ts';
 import { modeOf } from '../modes.ts';
 import { addOptions, parseCount } from '../options/command-options.ts';
@@ -22,8 +23,9 @@ import {
 import { adviseStart, readService } from '../service/running-service.ts';
 import { findSimultaneous } from '../service/simultaneous.ts';
 import { describeActiveInstance } from '../service/target.ts';
+import { addChangingAction, type Change, printChange } from '../terminal/change.ts';
 import { clusterName } from '../terminal/cluster-names.ts';
-import { preferPlainLog, printResult, stopOnSignal } from '../terminal/command-io.ts';
+import { preferPlainLog, stopOnSignal } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
 import { print } from '../terminal/print.ts';
 import { addVerbose } from '../terminal/verbose.ts';
@@ -56,6 +58,7 @@ the reason in the output.`;
 
 const CONTINUES =
   'the failback continues in the service: repeat this command to follow it, or run `etcd-syncer failback --abort`, which rolls it back until the overwrite begins';
+const ALREADY_COMPLETE = 'The failback is already complete.';
 const STOPPED = 'the command was interrupted: repeat it to continue the failback';
 
 type FailbackFlags = Record<string, unknown> & {
@@ -67,7 +70,7 @@ type FailbackFlags = Record<string, unknown> & {
 };
 
 export function failbackCommand(parent: Command): void {
-  addVerbose(
+  const definition = addVerbose(
     addOptions(parent.command('failback'), 'run'),
     "the virtual members' URLs, the saved snapshot and --initial-cluster",
   )
@@ -85,30 +88,32 @@ export function failbackCommand(parent: Command): void {
         'commonRevision',
       ]),
     )
-    .option('--json', 'print the result as a JSON object')
-    .addHelpText('after', EXAMPLES)
-    .action(async (flags: FailbackFlags) => {
-      preferPlainLog(flags);
-      const stopped = new AbortController();
-      const { signal } = stopped;
-      await using server = await openOperationServer(flags, 'failback', signal).catch(adviseStart);
-      let command = new FailbackCommand(server, flags, signal);
-      stopOnSignal(() => stopped.abort(new SyncerError('INTERRUPTED', command.ifInterrupted)));
-      const result = await withFallback(server, async used => {
-        command = new FailbackCommand(used, flags, signal);
-        const url = used.isInProcess ? undefined : used.client.url;
-        return { url, ...(await orAborted(command.run(), signal)) };
-      });
-      const { outcome, plan } = result;
-      // A repeated command has no plan.
-      const initialCluster =
-        outcome === 'completed' && plan === undefined
-          ? (await fetchStatus(server.client)).replica?.initial_cluster
-          : plan?.old_source.initial_cluster;
-      printResult(flags, result, () => endText(result, initialCluster));
-      const wanted = flags.abort === true ? ['rolled-back'] : ['ready', 'prepared', 'completed'];
-      if (!wanted.includes(outcome)) process.exitCode = EXIT_NOT_DONE;
+    .addHelpText('after', EXAMPLES);
+  addChangingAction(definition, async (flags: FailbackFlags) => {
+    preferPlainLog(flags);
+    const stopped = new AbortController();
+    const { signal } = stopped;
+    await using server = await openOperationServer(flags, 'failback', signal).catch(adviseStart);
+    let command = new FailbackCommand(server, flags, signal);
+    stopOnSignal(() => stopped.abort(new SyncerError('INTERRUPTED', command.ifInterrupted)));
+    const result = await withFallback(server, async used => {
+      command = new FailbackCommand(used, flags, signal);
+      const url = used.isInProcess ? undefined : used.client.url;
+      return { url, ...(await orAborted(command.run(), signal)) };
     });
+    const { outcome, plan } = result;
+    const after = outcome === 'completed' ? await fetchStatus(server.client) : undefined;
+    // A repeated command has no plan.
+    const initialCluster = (plan?.old_source ?? after?.replica)?.initial_cluster;
+    const standby = after && configuredName('destination', after);
+    const wanted = flags.abort === true ? ['rolled-back'] : ['ready', 'prepared', 'completed'];
+    if (!wanted.includes(outcome)) process.exitCode = EXIT_NOT_DONE;
+    return printChange(flags, result, () =>
+      outcome === 'completed' && !result.failback
+        ? [ALREADY_COMPLETE]
+        : endText(result, initialCluster, standby),
+    );
+  });
 }
 
 class FailbackCommand {
@@ -130,14 +135,18 @@ class FailbackCommand {
     this.#handsOver = modeOf(server.status).operatesWithoutService;
   }
 
-  async run(): Promise<FailbackResult> {
+  async run(): Promise<FailbackResult & Change> {
     const { client, status } = this.#server;
     const latest = failbackOf(status);
     if (!this.#handsOver && status.ha?.role === 'passive')
       throw new SyncerError('FAILBACK_REFUSED', describeActiveInstance(status.ha));
-    if (this.#flags.abort === true) return await this.#abort();
+    // A mirror's failback may be running on another host, so only the clusters can tell.
+    if (this.#flags.abort === true)
+      return !this.#handsOver && latest?.step === 'rolled-back'
+        ? { changed: false, outcome: 'rolled-back', failback: latest }
+        : await this.#abort();
     if (!this.#handsOver && hasFailedBack(status))
-      return { outcome: 'completed', failback: latest };
+      return { changed: false, outcome: 'completed', failback: latest };
     if (this.#flags.dryRun === true) return await this.#start();
     // After the hand-over, only a new plan shows whether later writes have to be saved.
     if (latest !== undefined && (this.#handsOver ? isPreparing(latest) : !hasOutcome(latest)))
@@ -158,44 +167,49 @@ class FailbackCommand {
     }
   }
 
-  async #abort(): Promise<FailbackResult> {
+  async #abort(): Promise<FailbackResult & Change> {
     const { client, isInProcess } = this.#server;
     const first = (await postAndWait(client, FAILBACK_PATHS.abort, {})) as FailbackStatus;
     if (!isInProcess)
       this.ifInterrupted = 'the rollback continues in the service: see `etcd-syncer status`';
     const failback = await followFailback(client, first, { signal: this.#signal });
-    return { outcome: failback.step, failback, ...(this.#handsOver && { reversed: false }) };
+    return {
+      changed: true,
+      outcome: failback.step,
+      failback,
+      ...(this.#handsOver && { reversed: false }),
+    };
   }
 
-  async #join(failback: FailbackStatus): Promise<FailbackResult> {
+  async #join(failback: FailbackStatus): Promise<FailbackResult & Change> {
     print(process.stderr, 'A failback is already in progress: following it.\n');
     return await this.#follow(failback);
   }
 
-  async #start(): Promise<FailbackResult> {
+  async #start(): Promise<FailbackResult & Change> {
     const [{ client, isInProcess }, flags] = [this.#server, this.#flags];
     const request = { common_revision: flags.commonRevision };
     const plan = (await postAndWait(client, FAILBACK_PATHS.check, request)) as Plan;
     const watching = await (isInProcess ? readService(flags) : fetchStatus(client));
     const output = flags.json === true ? process.stderr : process.stdout;
     print(output, planText(plan, watching?.old_source, flags));
-    if (plan.blockers.length > 0) return { outcome: 'not-ready', plan };
-    if (flags.dryRun === true) return { outcome: 'ready', plan };
+    if (plan.blockers.length > 0) return { changed: false, outcome: 'not-ready', plan };
+    if (flags.dryRun === true) return { changed: false, outcome: 'ready', plan };
     const overwrite = plan.old_source.cluster_id;
     const prepared = 'already_prepared' in plan && plan.already_prepared;
     if (!prepared) await confirm(`Overwrite cluster ${clusterName(overwrite)}?`, flags);
     this.#signal.throwIfAborted();
     const body = { ...request, overwrite, ...(prepared && { prepared }) };
     const begun = (await postAndWait(client, FAILBACK_PATHS.begin, body)) as FailbackStatus;
-    return { ...(await this.#follow(begun)), plan };
+    return { ...(await this.#follow(begun)), plan, ...(prepared && { changed: false }) };
   }
 
-  async #follow(first: FailbackStatus): Promise<FailbackResult> {
+  async #follow(first: FailbackStatus): Promise<FailbackResult & Change> {
     const [{ client, isInProcess }, signal] = [this.#server, this.#signal];
     if (!isInProcess) this.ifInterrupted = CONTINUES;
     if (!this.#handsOver) {
       const failback = await followFailback(client, first, { signal });
-      return { outcome: failback.step, failback };
+      return { changed: failback.step === 'completed', outcome: failback.step, failback };
     }
     const prepared = await followFailback(client, first, { signal, isPast: f => !isPreparing(f) });
     this.ifInterrupted = CONTINUES;
@@ -208,6 +222,14 @@ class FailbackCommand {
       throw new SyncerError(error.code as ErrorCode, error.message);
     const reversed = obstacle === undefined;
     const next_steps = nextSteps(reversed);
-    return { outcome: 'prepared', failback, saved, save_error, reversed, next_steps };
+    return {
+      changed: true,
+      outcome: 'prepared',
+      failback,
+      saved,
+      save_error,
+      reversed,
+      next_steps,
+    };
   }
 }

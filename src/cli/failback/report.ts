@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import type { Side } from '../../base/model/side.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
 import { formatCount, formatCountOf } from '../../base/util/units.ts';
 import {
@@ -13,10 +14,10 @@ import type {
   SavedData,
 } from '../../status/switchover-status.ts';
 import { describeForwarding, initialClusterAdvice, KEEP_KIT } from '../switchover/report.ts';
+import { clusterName, identifyCluster } from '../terminal/cluster-names.ts';
 import { item, type Line, printableLines, type Text } from '../terminal/print.ts';
 import { quoteReadable } from '../terminal/readable.ts';
 import { details, isVerbose } from '../terminal/verbose.ts';
-import { clusterName, identifyCluster } from '../terminal/cluster-names.ts';
 
 export type Plan = FailbackCheck | MirrorFailbackPlan;
 
@@ -108,7 +109,12 @@ export function nextSteps(isReversed: boolean): readonly string[] {
   ];
 }
 
-export function endText(result: FailbackResult, initialCluster?: string): Text {
+/** @param standby what the configuration calls the old primary */
+export function endText(
+  result: FailbackResult,
+  initialCluster?: string,
+  standby: Side = 'source',
+): Text {
   const { failback, reversed, next_steps } = result;
   if (failback === undefined) return '';
   if (failback.step === 'rolled-back') return rollbackText(failback, reversed !== undefined);
@@ -126,7 +132,7 @@ export function endText(result: FailbackResult, initialCluster?: string): Text {
     ...(saved ? savedLines(saved) : [describeAbsentSave(failback)]),
     ...(next_steps
       ? [heading, ...numbered(next_steps.filter(step => step !== MOVE_BACK || isVerbose()))]
-      : adviceLines(failback, initialCluster)),
+      : adviceLines(failback, initialCluster, standby)),
     ...details(KEEP_KIT),
   ]);
 }
@@ -148,6 +154,7 @@ function rollbackText({ from, error, fenced }: FailbackStatus, isWithdrawn: bool
 function adviceLines(
   { saved, absent_instances = [] }: FailbackStatus,
   initialCluster: string | undefined,
+  standby: Side,
 ): readonly string[] {
   return [
     ...absent_instances.map(
@@ -164,7 +171,7 @@ function adviceLines(
       : 'Restart every client that stayed at the old primary: its cached revisions, leases and locks may be invalid.',
     ...(saved?.watches_continue ? details(NO_LEADER) : []),
     ...initialClusterAdvice(initialCluster),
-    'Clients stay at the promoted cluster. To move them back, run `etcd-syncer switchover`.',
+    `Clients stay at the promoted cluster. To move them back, run \`etcd-syncer switchover --to=${standby}\`.`,
   ];
 }
 

@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import { type Command, Option } from 'commander';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
-import { type Side, SIDES } from '../../base/model/side.ts';
+import { SIDES, type Side } from '../../base/model/side.ts';
 import { resolver } from '../../base/net/lookup.ts';
 import { reach, type TcpAddress, tcpAddressOf, tryConnect } from '../../base/net/reach.ts';
 import { printable } from '../../base/util/printable.ts';
@@ -14,20 +14,22 @@ import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { hasWriteFence } from '../../etcd/client/write-fence.ts';
 import { findRoleObjection } from '../../old-source/write-fence/decide.ts';
 import { stopWrites } from '../../old-source/write-fence/stop-writes.ts';
 import { LIFT_WRITE_FENCE } from '../../status/old-source-status.ts';
 import { modeOf } from '../modes.ts';
-import { addOptions, configOf } from '../options/command-options.ts';
+import { addOptions, configOf, type Flags } from '../options/command-options.ts';
 import { isKitFile } from '../options/kit-file.ts';
 import { readService } from '../service/running-service.ts';
+import { addChangingAction, printChange, type Reported } from '../terminal/change.ts';
 import {
   commandContext,
   interruptSignal,
   preferPlainLog,
   printNote,
 } from '../terminal/command-io.ts';
-import { print, printGeneral } from '../terminal/print.ts';
+import { printGeneral } from '../terminal/print.ts';
 import { assessReach, asWrongCluster, canTakeOver, type FenceReach } from './assess-reach.ts';
 import { chooseFenced, fenceRules, PROBE_ERRORS, PROBE_PORT, TABLE } from './rules.ts';
 
@@ -52,7 +54,7 @@ after it. The command refuses unless the other cluster responds. It works with a
 Exit code 0: the rules were printed, the writes are stopped, or the test has passed; 3: otherwise.`;
 
 export function fenceCommand(parent: Command): void {
-  addOptions(parent.command('fence'), 'run')
+  const command = addOptions(parent.command('fence'), 'run')
     .description(
       'print nftables rules that keep clients away from the cluster that a failover leaves',
     )
@@ -63,17 +65,17 @@ export function fenceCommand(parent: Command): void {
         'instead, after a promotion, make the old primary itself reject writes',
       ).conflicts('test'),
     )
-    .addHelpText('after', EXAMPLES)
-    .action(async (options: Record<string, unknown>) => {
-      preferPlainLog({});
-      const config = configOf(options);
-      const context = commandContext(config);
-      if (options.stopWrites === true) await stopOldPrimary(context);
-      else await (options.test === true ? test(context) : printRules(context, options));
-    });
+    .addHelpText('after', EXAMPLES);
+  addChangingAction(command, async (options: Flags) => {
+    preferPlainLog(options);
+    const config = configOf(options);
+    const context = commandContext(config);
+    if (options.stopWrites === true) return await stopOldPrimary(context, options);
+    return await (options.test === true ? test : printRules)(context, options);
+  });
 }
 
-async function printRules(context: Context, options: Record<string, unknown>): Promise<void> {
+async function printRules(context: Context, options: Flags): Promise<Reported> {
   const { config } = context;
   const [pair, service] = await Promise.all([
     modeOf(config).readPair(context, interruptSignal('the command was interrupted')),
@@ -90,11 +92,11 @@ async function printRules(context: Context, options: Record<string, unknown>): P
   };
   const [blocked, kept] = [urlsOf(fenced), urlsOf(otherSide(fenced))];
   const rules = fenceRules(await resolveAll(blocked, context), await resolveAll(kept, context));
-  process.stdout.write(rules);
   printNote(`the rules block ${blocked.join(', ')}, and leave ${kept.join(', ')} open`);
+  return printChange(options, { changed: false, rules }, () => void process.stdout.write(rules));
 }
 
-async function test(context: Context): Promise<void> {
+async function test(context: Context, flags: Flags): Promise<Reported> {
   const { config } = context;
   const [source, destination] = [endpointsOf(config, 'source'), endpointsOf(config, 'destination')];
   const probe = async (own: readonly string[], others: readonly string[]) => {
@@ -108,8 +110,13 @@ async function test(context: Context): Promise<void> {
   const { fenced } = reached;
   const isWrong = fenced !== undefined && (await isLeftPrimary(context, otherSide(fenced)));
   const { problem, text } = isWrong ? asWrongCluster(reached) : reached;
-  printGeneral(process.stdout, text.split('\n').map(printable));
   if (problem !== undefined) process.exitCode = EXIT_NOT_FENCED;
+  const result = { changed: false, passed: problem === undefined, text };
+  return printChange(
+    flags,
+    result,
+    () => void printGeneral(process.stdout, text.split('\n').map(printable)),
+  );
 }
 
 /** An application's host need not have a login, so a cluster that cannot be read passes. */
@@ -179,7 +186,7 @@ async function probe(address: TcpAddress): Promise<FenceReach> {
 }
 
 /** `fence --stop-writes`: the operator's word replaces the evidence that the old primary is not in use. */
-async function stopOldPrimary(context: Context): Promise<void> {
+async function stopOldPrimary(context: Context, flags: Flags): Promise<Reported> {
   const { config } = context;
   if (config.source === 'zookeeper' || !keyFilterOf(config).isIdentity)
     throw refusal('this pair does not cover a whole etcd cluster');
@@ -191,15 +198,22 @@ async function stopOldPrimary(context: Context): Promise<void> {
   const { checkpointPrefix } = config;
   const stop = (old: EtcdClient, promoted: EtcdClient): Promise<string | undefined> =>
     stopWrites({ old, promoted, checkpointPrefix, findObjection: findRoleObjection });
-  const objection = await access.use(
-    otherSide(roles.primary),
-    old => access.use(roles.primary, promoted => stop(old, promoted), signal, STOP_WRITES_MS),
-    signal,
-    STOP_WRITES_MS,
-  );
+  const oldSide = otherSide(roles.primary);
+  const changed = !(await access.use(oldSide, hasWriteFence, signal, STOP_WRITES_MS));
+  const objection = !changed
+    ? undefined
+    : await access.use(
+        oldSide,
+        old => access.use(roles.primary, promoted => stop(old, promoted), signal, STOP_WRITES_MS),
+        signal,
+        STOP_WRITES_MS,
+      );
   if (objection !== undefined) throw refusal(objection);
-  const text = `Stopped the writes of the old primary, cluster ${roles.record.standby.toString(16)}. To allow them again, run ${LIFT_WRITE_FENCE}.\n`;
-  print(process.stdout, completeEtcdctl(text, config, roles.primary === 'source'));
+  const cluster_id = roles.record.standby.toString(16);
+  const text = `${changed ? 'Stopped' : 'etcd-syncer has already stopped'} the writes of the old primary, cluster ${cluster_id}. To allow them again, run ${LIFT_WRITE_FENCE}.\n`;
+  return printChange(flags, { changed, cluster_id }, () =>
+    completeEtcdctl(text, config, roles.primary === 'source'),
+  );
 }
 
 function refusal(reason: string): SyncerError {

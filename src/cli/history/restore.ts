@@ -8,7 +8,7 @@ import type { Timeline } from '../../history/replay/timeline.ts';
 import { ENDED_LEASE_TTL, type Restored, restore } from '../../history/restore/restore.ts';
 import { requireCreatable } from '../../storage/snapshot/new-file.ts';
 import { parseCount } from '../options/command-options.ts';
-import { printResult } from '../terminal/command-io.ts';
+import { addChangingAction, printChange, type Reported } from '../terminal/change.ts';
 import { print, type Text, verbatim } from '../terminal/print.ts';
 import { parseMembers, restoreCommands, type StandbyMember } from '../terminal/shell-commands.ts';
 import { addConnectionOptions } from './connection.ts';
@@ -67,14 +67,12 @@ export function restoreCommand(parent: Command): void {
       '--initial-cluster <members>',
       'the members for which to print `etcdutl snapshot restore`, as name=peer-url,...',
       parseMembers,
-    )
-    .option('--json', 'print a JSON object');
-  addConnectionOptions(addInputFlags(command), 'history')
-    .addHelpText('after', EXAMPLES)
-    .action(runRestore);
+    );
+  addConnectionOptions(addInputFlags(command), 'history').addHelpText('after', EXAMPLES);
+  addChangingAction(command, runRestore);
 }
 
-async function runRestore(flags: RestoreFlags): Promise<void> {
+async function runRestore(flags: RestoreFlags): Promise<Reported> {
   const target = targetOf(flags);
   await requireCreatable(flags.out);
   const needs = {
@@ -85,14 +83,14 @@ async function runRestore(flags: RestoreFlags): Promise<void> {
     requiresHistory: true,
     goal: Number.isFinite(target.at) ? 'position' : 'latest',
   } as const;
-  await withHistory(flags, input => restoreAndPrint(flags, target, input), needs);
+  return await withHistory(flags, input => restoreAndPrint(flags, target, input), needs);
 }
 
 async function restoreAndPrint(
   flags: RestoreFlags,
   target: Target,
   input: HistoryInput,
-): Promise<void> {
+): Promise<Reported> {
   const { out, initialCluster } = flags;
   const { timelines, highestRevision, workspace, isPartial } = input;
   const isLatest = !Number.isFinite(target.at);
@@ -132,9 +130,12 @@ async function restoreAndPrint(
   };
   const used = describeMemberFiles(input.origin, timeline, report.may_be_missing);
   if (isArchiveEnd) used.push(describeEnd(timeline));
-  printResult(flags, report, () => describe(out, restored, used, commands));
+  const reported = printChange(flags, { ...report, changed: true }, () =>
+    describe(out, restored, used, commands),
+  );
   await input.confirmKey?.(timeline);
   requireNoGap(restored, target);
+  return reported;
 }
 
 /** After a `resync`, a primary that was wiped has the newest timeline. */

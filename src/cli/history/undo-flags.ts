@@ -47,8 +47,7 @@ export function addUndoFlags(command: Command): Command {
       '--allow-cluster <id>',
       'accept this cluster ID, in hex, as the successor of the cluster that made the writes',
       parseClusterId,
-    )
-    .option('--json', 'print a JSON object');
+    );
   return addInputFlags(command);
 }
 

@@ -7,7 +7,8 @@ import { describeLosses } from '../../history/kubernetes.ts';
 import type { Intervals } from '../../history/selection.ts';
 import { ACTIONS, type Action, isWrite, type KeyAction } from '../../history/undo/decide.ts';
 import { describeCluster, type LiveCluster, sideOf } from '../pair/live-cluster.ts';
-import { quoteReadable, readableJson } from '../terminal/readable.ts';
+import type { Change } from '../terminal/change.ts';
+import { quoteReadable } from '../terminal/readable.ts';
 import { runnable } from '../terminal/runnable.ts';
 import { describeUncertainty } from './input.ts';
 import type { Origin } from './origin.ts';
@@ -102,11 +103,12 @@ export function* resultLines(
     : 'The selected writes left no key changed.';
   if (!isApplied && applyCommand !== undefined && counts.some(([action]) => isWrite(action)))
     yield `Nothing was written. To carry out this plan:\n  ${applyCommand}`;
+  else if (!hasWritten(actions)) yield 'Nothing was written.';
 }
 
-export function undoJson(report: UndoReport): string {
+export function undoFields(report: UndoReport): Change & Record<string, unknown> {
   const { first, plan, actions } = report;
-  return readableJson({
+  return {
     ...outcomeFields(report, describeShortfalls(report, actions)),
     timeline: first.id,
     revisions: revisionsOf(report),
@@ -114,14 +116,15 @@ export function undoJson(report: UndoReport): string {
     later_writes_unknown: blindSpotOf(report),
     uncertain: plan.uncertain,
     warnings: warningsOf(report),
-  });
+  };
 }
 
 export function outcomeFields(
   { origin, cluster, actions, isApplied }: Outcome,
   shortfalls: readonly string[],
-): object {
+): Change & Record<string, unknown> {
   return {
+    changed: isApplied && hasWritten(actions),
     applied: isApplied,
     complete: shortfalls.length === 0,
     input: origin,
@@ -134,6 +137,10 @@ export function outcomeFields(
       reason: reason ?? refusal?.message,
     })),
   };
+}
+
+function hasWritten(actions: readonly KeyAction[]): boolean {
+  return actions.some(({ action }) => isWrite(action) || action === 'deleted-again');
 }
 
 function revisionsOf({ scope, plan, backup }: UndoReport): Intervals | undefined {

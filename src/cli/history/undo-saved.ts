@@ -19,6 +19,7 @@ import { defaultWorkDir } from '../options/backup.ts';
 import { currentConfigOf } from '../options/load-config.ts';
 import { describeCluster, findCluster, namesCluster } from '../pair/live-cluster.ts';
 import { findTarget } from '../pair/saved-target.ts';
+import { printChange, type Reported } from '../terminal/change.ts';
 import { cleanUpSignal, printLines, stderrLogger } from '../terminal/command-io.ts';
 import { wrapLines } from '../terminal/print.ts';
 import { readableJson } from '../terminal/readable.ts';
@@ -38,7 +39,7 @@ export async function undoSaved(
   folder: string,
   flags: UndoFlags,
   line: CommandLine,
-): Promise<void> {
+): Promise<Reported> {
   limitHeapGrowth();
   const { apply = false, json, allowCluster: allowedId } = flags;
   const config = await currentConfigOf(flags);
@@ -112,12 +113,14 @@ export async function undoSaved(
   const origin = { kind: 'save', path: save.folder } as const;
   const outcome = { origin, cluster, actions, isApplied: apply, applyCommand };
   const details = { saved: save.folder, later_writes_unknown: plan.blindSpot, warnings };
-  await printLines(
-    json
-      ? [readableJson({ ...outcomeFields(outcome, shortfalls), ...details })]
-      : wrapLines(resultLines(outcome, overtaken, adviseOnSkipped(save)), process.stdout),
-  );
+  if (!json)
+    await printLines(
+      wrapLines(resultLines(outcome, overtaken, adviseOnSkipped(save)), process.stdout),
+    );
+  const result = { ...outcomeFields(outcome, shortfalls), ...details };
+  const reported = printChange(flags, result, () => undefined, readableJson);
   if (apply) requireWritten(actions, shortfalls, `Their values stay in ${save.folder}`);
+  return reported;
 }
 
 /** `Undo` has read the keys again, but compares only their values, which a client may have written again. */

@@ -12,11 +12,14 @@ import type { Action, KeyAction } from '../../history/undo/decide.ts';
 import { Undo } from '../../history/undo/undo.ts';
 import { isOriginOf } from '../pair/live-cluster.ts';
 import { isOwnKey, permitPlan } from '../pair/undo-mapping.ts';
+import { addChangingAction, printChange, type Reported } from '../terminal/change.ts';
 import { printLines, printNote } from '../terminal/command-io.ts';
 import { wrapLines } from '../terminal/print.ts';
+import { readableJson } from '../terminal/readable.ts';
 import { CommandLine } from './command-line.ts';
 import { addConnectionOptions } from './connection.ts';
 import { describeLag, type HistoryInput, withHistory } from './input.ts';
+import { OwnWrites } from './own-writes.ts';
 import { textLines } from './report.ts';
 import {
   formatRevisions,
@@ -30,7 +33,7 @@ import { type Coverage, describeShortfalls, requireWritten } from './undo-covera
 import { chooseSide, type UndoRequest } from './undo-failover.ts';
 import { addUndoFlags, type UndoFlags } from './undo-flags.ts';
 import { backupOf, type Planned, readPlan, type UndoInput } from './undo-input.ts';
-import { planLines, resultLines, type UndoReport, undoJson } from './undo-report.ts';
+import { planLines, resultLines, type UndoReport, undoFields } from './undo-report.ts';
 import { undoSaved } from './undo-saved.ts';
 
 const RECENT_REVISIONS = 10;
@@ -40,6 +43,12 @@ const END_REHEARSAL = '`etcd-syncer rehearse --end`';
 
 /** These lose a value that the cluster has now. */
 const DESTRUCTIVE: readonly Action[] = ['revert', 'delete'];
+
+/** A retry with --since=20m selects the first run's writes, once the original ones are older than that. */
+const REVERSAL = {
+  code: 'CONFIG_INVALID',
+  reason: 'the plan takes back the writes of the last undo',
+} as const;
 
 const WHERE_VALUES =
   '`etcd-syncer history --raw=previous` with --key and --revisions prints an old value for `etcdctl put`';
@@ -59,31 +68,30 @@ export function undoCommand(parent: Command): void {
   const command = parent
     .command('undo')
     .description('take back the selected writes in the live cluster; only plans without --apply');
-  addConnectionOptions(addUndoFlags(command), 'undo')
-    .addHelpText('after', EXAMPLES)
-    .action((flags: UndoFlags) => {
-      if (flags.saved !== undefined) return undoSaved(flags.saved, flags, CommandLine.of(command));
-      if (!hasSelection(flags)) return refuseWithoutSelection(flags);
-      const { revisions = ALWAYS } = selectionOf(flags);
-      // A namespace's deletion is searched for in the cluster's later revisions too.
-      const isBackupEnough = backupOf(flags) !== undefined && flags.namespace === undefined;
-      const needs = {
-        cluster: true,
-        acceptsPart: true,
-        isLast: flags.apply === true,
-        firstRevision: revisions.from,
-        revision: isBackupEnough ? 0 : revisions.to,
-      };
-      const line = withFixedTimes(CommandLine.of(command), flags);
-      return withHistory(
-        flags,
-        async history => runUndo(await chooseSide({ flags, line, history })),
-        needs,
-      );
-    });
+  addConnectionOptions(addUndoFlags(command), 'undo').addHelpText('after', EXAMPLES);
+  addChangingAction(command, (flags: UndoFlags) => {
+    if (flags.saved !== undefined) return undoSaved(flags.saved, flags, CommandLine.of(command));
+    if (!hasSelection(flags)) return refuseWithoutSelection(flags);
+    const { revisions = ALWAYS } = selectionOf(flags);
+    // A namespace's deletion is searched for in the cluster's later revisions too.
+    const isBackupEnough = backupOf(flags) !== undefined && flags.namespace === undefined;
+    const needs = {
+      cluster: true,
+      acceptsPart: true,
+      isLast: flags.apply === true,
+      firstRevision: revisions.from,
+      revision: isBackupEnough ? 0 : revisions.to,
+    };
+    const line = withFixedTimes(CommandLine.of(command), flags);
+    return withHistory(
+      flags,
+      async history => runUndo(await chooseSide({ flags, line, history })),
+      needs,
+    );
+  });
 }
 
-async function runUndo({ line, history, split, ...request }: UndoRequest): Promise<void> {
+async function runUndo({ line, history, split, ...request }: UndoRequest): Promise<Reported> {
   const flags = await withRoot(request.flags, history);
   const { context, workspace } = history;
   const { allowCluster, apply = false, json } = flags;
@@ -114,7 +122,11 @@ async function runUndo({ line, history, split, ...request }: UndoRequest): Promi
       : describeLag({ cluster: reached }, planned.last, plan.endRevision);
   const coverage = { ...input, ...planned, lag, split };
   await requireNamespace(coverage);
-  const hold = apply ? findHold(coverage, actions) : undefined;
+  const ownWrites = new OwnWrites(context.config.dataDir, cluster.clusterId);
+  // A printed command names revisions, and so can take back an undo on purpose.
+  const isReversal =
+    apply && !planned.given.revisions && !planned.backup && (await ownWrites.areIn(actions));
+  const hold = isReversal ? REVERSAL : apply ? findHold(coverage, actions) : undefined;
   const report: UndoReport = {
     ...coverage,
     actions,
@@ -122,7 +134,7 @@ async function runUndo({ line, history, split, ...request }: UndoRequest): Promi
     withUnknownOwners: undo.withUnknownOwners,
     possibleLocks: undo.possibleLocks,
     isApplied: apply && hold === undefined,
-    applyCommand: applyCommandOf(line, planned),
+    applyCommand: applyCommandOf(line, planned, isReversal),
   };
   if (!json) await printLines(wrapLines(planLines(report), process.stdout));
   if (hold !== undefined) {
@@ -130,10 +142,11 @@ async function runUndo({ line, history, split, ...request }: UndoRequest): Promi
     throw new SyncerError(hold.code, text);
   }
   const overtaken = apply ? await undo.apply(permit, actions) : [];
-  await printLines(
-    json ? [undoJson(report)] : wrapLines(resultLines(report, overtaken), process.stdout),
-  );
+  if (apply) await ownWrites.store(actions, logger);
+  if (!json) await printLines(wrapLines(resultLines(report, overtaken), process.stdout));
+  const reported = printChange(flags, undoFields(report), () => undefined, readableJson);
   if (apply) requireWritten(actions, describeShortfalls(coverage, actions), WHERE_VALUES);
+  return reported;
 }
 
 function minRevisionOf({ flags, cluster }: UndoInput, planned: Planned): number {
@@ -185,7 +198,11 @@ function reasonToHold({ isPartial, flags: { namespace } }: Coverage): string {
 }
 
 /** Closes an open end, which would also select the writes that are made after the plan. */
-function applyCommandOf(line: CommandLine, { given, scope, plan, backup }: Planned): string {
+function applyCommandOf(
+  line: CommandLine,
+  { given, scope, plan, backup }: Planned,
+  isReversal: boolean,
+): string {
   // A deletion has its own end, and its revisions cannot be selected if etcd has compacted them.
   const hasEnded =
     backup !== undefined ||
@@ -194,7 +211,7 @@ function applyCommandOf(line: CommandLine, { given, scope, plan, backup }: Plann
     (given.times ?? ALWAYS).to < Date.now();
   const revisions = scope.selection.revisions ?? plan.revisions;
   const exact =
-    revisions && (scope.isInferred || !hasEnded)
+    revisions && (scope.isInferred || !hasEnded || isReversal)
       ? line.without('--since', '--until').set('--revisions', formatRevisions(revisions))
       : line;
   return String(exact.without('--dry-run').set('--apply'));

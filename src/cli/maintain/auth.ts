@@ -6,9 +6,10 @@ import { printable } from '../../base/util/printable.ts';
 import type { HeldChanges } from '../../modes/commands.ts';
 import { openSocket } from '../../server/admin-client.ts';
 import { commandInAnyMode, modeOf } from '../modes.ts';
-import { addOptions, configOf } from '../options/command-options.ts';
+import { addOptions, configOf, type Flags } from '../options/command-options.ts';
 import { warnOfUnfinished } from '../pair/unfinished.ts';
 import { ActiveInstance } from '../service/active-instance.ts';
+import { addChangingAction, printChange } from '../terminal/change.ts';
 import { commandContext, stderrLogger } from '../terminal/command-io.ts';
 import { print } from '../terminal/print.ts';
 
@@ -39,27 +40,25 @@ export function authCommand(parent: Command): void {
       for (const code of new Set(items.map(item => item.code)))
         print(process.stderr, `${code}: ${ERROR_CODES[code].action}\n`);
     });
-  addOptions(auth.command('settle'), 'auth')
+  const command = addOptions(auth.command('settle'), 'auth')
     .description('mark a held change as resolved after making it manually at the standby')
-    .argument('<subject>', 'a user name, `role:NAME` or `auth`, as printed by `auth held`')
-    .action(async (subject: string, options) => {
-      await warnOfUnfinished(commandContext(configOf(options)), 'auth settle');
-      const held = await openHeld(options);
-      // `auth held` prints names escaped. An exact match takes precedence over an escaped one.
-      const subjects = held.items.map(item => item.subject);
-      const count = await held.resolve(
-        subjects.includes(subject)
-          ? subject
-          : (subjects.find(raw => printable(raw) === subject) ?? subject),
-      );
-      if (count === 0) {
-        throw new SyncerError(
-          'AUTH_NOT_HELD',
-          `there are no held changes for ${JSON.stringify(subject)}; \`etcd-syncer auth held\` lists them all`,
-        );
-      }
-      process.stdout.write(`${printable(subject)}: ${count} settled.\n`);
-    });
+    .argument('<subject>', 'a user name, `role:NAME` or `auth`, as printed by `auth held`');
+  addChangingAction(command, async (subject: string, options: Flags) => {
+    await warnOfUnfinished(commandContext(configOf(options)), 'auth settle');
+    const held = await openHeld(options);
+    // `auth held` prints names escaped. An exact match takes precedence over an escaped one.
+    const subjects = held.items.map(item => item.subject);
+    const count = await held.resolve(
+      subjects.includes(subject)
+        ? subject
+        : (subjects.find(raw => printable(raw) === subject) ?? subject),
+    );
+    return printChange(options, { changed: count > 0, subject, settled: count }, () => [
+      count > 0
+        ? `${printable(subject)}: ${count} settled.`
+        : `No changes are held for ${printable(subject)}. \`etcd-syncer auth held\` lists all that are.`,
+    ]);
+  });
 }
 
 /**

@@ -1,18 +1,17 @@
 import { existsSync } from 'node:fs';
 import { type Command, Option } from 'commander';
 import { SyncerError } from '../../base/errors/errors.ts';
-import { createLogger } from '../../base/logger.ts';
 import { printable } from '../../base/util/printable.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import { completeEtcdctl } from '../../clusters/etcdctl-commands.ts';
-import { contextOf } from '../../config/context.ts';
 import { modeFacts } from '../../config/mode-facts.ts';
 import type { Config } from '../../config/options.ts';
 import type { CopyCounts } from '../../modes/commands.ts';
 import { commandIn, commandInAnyMode } from '../modes.ts';
-import { addOptions, configOf } from '../options/command-options.ts';
+import { addOptions, configOf, type Flags } from '../options/command-options.ts';
 import { currentConfigOf } from '../options/load-config.ts';
 import { leaveSource } from '../pair/leave.ts';
+import { addChangingAction, printChange, type Reported } from '../terminal/change.ts';
 import { commandContext, interruptSignal } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
 import { print } from '../terminal/print.ts';
@@ -30,7 +29,7 @@ the data, and both clusters accept writes. To move clients to it, use \`promote\
 release is interrupted, run it again.`;
 
 export function leaveCommand(parent: Command): void {
-  addOptions(parent.command('leave'), 'leave')
+  const command = addOptions(parent.command('leave'), 'leave')
     .description("remove etcd-syncer's learner from the primary; a running etcd-syncer then exits")
     .option(
       '--release-standby',
@@ -43,34 +42,32 @@ export function leaveCommand(parent: Command): void {
       ).conflicts('releaseStandby'),
     )
     .option('--yes', 'do not ask before --delete-keys')
-    .addHelpText('after', EXAMPLES)
-    .action(async options => {
-      const current = await currentConfigOf(options);
-      if (options.deleteKeys === true) await abandonMigration(current, options);
-      else if (options.releaseStandby === true) await leaveBoth(configOf(options), current);
-      else await leaveSourceOnly(current);
-    });
+    .addHelpText('after', EXAMPLES);
+  addChangingAction(command, async (options: Flags) => {
+    const current = await currentConfigOf(options);
+    if (options.deleteKeys === true) return await abandonMigration(current, options);
+    if (options.releaseStandby === true) return await leaveBoth(current, options);
+    return await leaveSourceOnly(current, options);
+  });
 }
 
-async function leaveSourceOnly(config: Config): Promise<void> {
-  const logger = createLogger({ level: config.logLevel, format: config.logFormat });
-  const { memberId, wasMember, note } = await leaveSource(contextOf(config, logger));
+async function leaveSourceOnly(config: Config, flags: Flags): Promise<Reported> {
+  const { memberId, wasMember, note } = await leaveSource(commandContext(config));
+  const id = memberId.toString(16);
   // These name no role, because after a failover the learner's cluster is no longer the primary.
-  print(
-    process.stdout,
-    wasMember
-      ? `Removed learner ${memberId.toString(16)}.\n`
-      : `Learner ${memberId.toString(16)} is no longer a member.\n`,
-  );
-  if (note !== undefined) print(process.stdout, `${printable(note)}\n`);
+  const reported = printChange(flags, { changed: wasMember, member_id: id, note }, () => [
+    wasMember ? `Removed learner ${id}.` : `Learner ${id} is no longer a member.`,
+    ...(note === undefined ? [] : [printable(note)]),
+  ]);
   if (modeFacts(config).leadsStandby && (await config.dataDir.standbyPromoted.read()) === undefined)
     print(
       process.stderr,
       'The standby has no leader. To make it writable, add --release-standby.\n',
     );
+  return reported;
 }
 
-async function abandonMigration(config: Config, flags: { readonly yes?: boolean }): Promise<void> {
+async function abandonMigration(config: Config, flags: Flags): Promise<Reported> {
   if (config.source !== 'zookeeper')
     throw new SyncerError('CONFIG_INVALID', '--delete-keys needs --source=zookeeper');
   const { deleteCopy } = commandIn(config, '--source=zookeeper');
@@ -82,36 +79,40 @@ async function abandonMigration(config: Config, flags: { readonly yes?: boolean 
   };
   await using _ = await config.dataDir.lock();
   const { own, others, saved } = await deleteCopy(commandContext(config), approve, signal);
-  print(
-    process.stdout,
-    `Deleted ${formatCountOf(own, 'key')} and the checkpoint, and kept ${formatCountOf(others, 'key')}. Disable the service, or its next start copies ZooKeeper again.\n`,
-  );
-  if (saved !== undefined) print(process.stdout, `The keys are saved in ${printable(saved)}\n`);
+  return printChange(flags, { changed: own > 0, deleted: own, kept: others, saved }, () => [
+    `Deleted ${formatCountOf(own, 'key')}${own > 0 ? ' and the checkpoint' : ''}, and kept ${formatCountOf(others, 'key')}. Disable the service, or its next start copies ZooKeeper again.`,
+    ...(saved === undefined ? [] : [`The keys are saved in ${printable(saved)}`]),
+  ]);
 }
 
-async function leaveBoth(config: Config, current: Config): Promise<void> {
+async function leaveBoth(current: Config, flags: Flags): Promise<Reported> {
+  const config = configOf(flags);
   // A data directory that lists a standby's members needs no --mode.
   const releaseStandby = existsSync(config.dataDir.members)
     ? commandInAnyMode('leave --release-standby')
     : commandIn(config, 'leave --release-standby');
   const signal = interruptSignal('the release is unfinished: run the same command again');
   const released = await releaseStandby(commandContext(config), signal);
-  const cluster = `Cluster ${released.clusterId.toString(16)} (${printable(released.members)})`;
-  for (const id of released.learners?.removed ?? [])
-    print(process.stdout, `Removed learner ${id.toString(16)} from the primary.\n`);
-  print(
-    process.stdout,
-    released.wasStandby
-      ? `${cluster} is released: it has its own leader, and accepts writes.\n`
-      : `${cluster} has no virtual members, so there was nothing to release.\n`,
-  );
-  for (const id of released.learners?.kept ?? []) {
-    const text = `The primary has another learner. If it is a lost instance's, run \`etcdctl member remove ${id.toString(16)}\`.\n`;
-    print(process.stdout, completeEtcdctl(text, current, false));
-  }
-  if (existsSync(config.dataDir.instances))
-    print(
-      process.stdout,
-      'Run this command for the other instances too, or they take it for a promotion.\n',
-    );
+  const { clusterId, members, wasStandby, learners } = released;
+  const inHex = (ids: readonly bigint[] = []): string[] => ids.map(id => id.toString(16));
+  const result = {
+    changed: wasStandby || Boolean(learners?.removed.length),
+    cluster_id: clusterId.toString(16),
+    removed_learners: inHex(learners?.removed),
+    other_learners: inHex(learners?.kept),
+  };
+  const cluster = `Cluster ${result.cluster_id} (${printable(members)})`;
+  return printChange(flags, result, () => [
+    ...result.removed_learners.map(id => `Removed learner ${id} from the primary.`),
+    wasStandby
+      ? `${cluster} is released: it has its own leader, and accepts writes.`
+      : `${cluster} has no virtual members, so there was nothing to release.`,
+    ...result.other_learners.map(id => {
+      const text = `The primary has another learner. If it is a lost instance's, run \`etcdctl member remove ${id}\`.`;
+      return completeEtcdctl(text, current, false);
+    }),
+    ...(existsSync(config.dataDir.instances)
+      ? ['Run this command for the other instances too, or they take it for a promotion.']
+      : []),
+  ]);
 }

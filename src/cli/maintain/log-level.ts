@@ -1,7 +1,8 @@
 import { Argument, type Command } from 'commander';
 import { post } from '../../server/admin-client.ts';
 import { LOG_LEVELS } from '../../server/http/log-level-routes.ts';
-import { addOptions, configOf } from '../options/command-options.ts';
+import { addOptions, configOf, type Flags } from '../options/command-options.ts';
+import { addChangingAction, printChange, UNCHANGED } from '../terminal/change.ts';
 import { findRunning } from '../terminal/command-io.ts';
 
 const EXAMPLES = `
@@ -15,17 +16,22 @@ Examples:
 The change lasts until the process exits. You can also send SIGUSR2 to toggle debug logging.`;
 
 export function logLevelCommand(parent: Command): void {
-  addOptions(parent.command('log-level'), 'status')
+  const command = addOptions(parent.command('log-level'), 'status')
     .description('show or change the log level of a running etcd-syncer')
     .addArgument(new Argument('[level]', 'the level to set').choices(LOG_LEVELS))
-    .addHelpText('after', EXAMPLES)
-    .action(async (level: string | undefined, options: Record<string, unknown>) => {
-      const config = configOf(options);
-      const path = '/v1/log-level';
-      using running = await findRunning(config);
-      const response = await (level === undefined
-        ? running.call({ path })
-        : post(running, { path, body: { level } }));
-      process.stdout.write(`${(response as { level: string }).level}\n`);
+    .addHelpText('after', EXAMPLES);
+  addChangingAction(command, async (level: string | undefined, options: Flags) => {
+    const config = configOf(options);
+    const path = '/v1/log-level';
+    using running = await findRunning(config);
+    const before = ((await running.call({ path })) as { level: string }).level;
+    if (level !== undefined) await post(running, { path, body: { level } });
+    const result = { changed: level !== undefined && level !== before, level: level ?? before };
+    return printChange(options, result, () => {
+      // Scripts read the level from standard output.
+      process.stdout.write(`${result.level}\n`);
+      if (level === before) process.stderr.write(`${UNCHANGED}\n`);
+      return undefined;
     });
+  });
 }

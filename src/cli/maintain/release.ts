@@ -4,7 +4,8 @@ import { printable } from '../../base/util/printable.ts';
 import type { ReleaseReport } from '../../modes/commands.ts';
 import { commandInAnyMode } from '../modes.ts';
 import { addOptions, configOf, type Flags } from '../options/command-options.ts';
-import { commandContext, interruptSignal, printResult } from '../terminal/command-io.ts';
+import { addChangingAction, printChange } from '../terminal/change.ts';
+import { commandContext, interruptSignal } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
 import { detail, item, printableLines, type Text } from '../terminal/print.ts';
 
@@ -20,26 +21,26 @@ the switchover has made this cluster the standby. If it is interrupted, run it a
 Exit code 0: released, or ready in a dry run; 3: refused or failed, with the reason in the output.`;
 
 export function releaseCommand(parent: Command): void {
-  addOptions(parent.command('release'), 'release')
+  const command = addOptions(parent.command('release'), 'release')
     .description('make a primary that is stuck in a switchover writable again (replica mode)')
     .option('--dry-run', 'report whether the cluster can be released, without changing anything')
     .option('--yes', 'do not ask for confirmation')
-    .option('--json', 'print the result as a JSON object')
-    .addHelpText('after', EXAMPLES)
-    .action(async (options: Flags) => {
-      const config = configOf(options);
-      if (config.sourcePeers.length === 0)
-        throw new SyncerError('CONFIG_INVALID', "set --source-peers to a member's peer URL");
-      const ask = async (plan: ReleaseReport): Promise<boolean> => {
-        if (options.dryRun === true) return false;
-        if (plan.virtual_members.length > 0)
-          await confirm(`${reportText(plan)}Remove the virtual members?`, options);
-        return true;
-      };
-      const signal = interruptSignal('the release is unfinished: run the same command again');
-      const report = await commandInAnyMode('release')(commandContext(config), ask, signal);
-      printResult(options, report, () => reportText(report));
-    });
+    .addHelpText('after', EXAMPLES);
+  addChangingAction(command, async (options: Flags) => {
+    const config = configOf(options);
+    if (config.sourcePeers.length === 0)
+      throw new SyncerError('CONFIG_INVALID', "set --source-peers to a member's peer URL");
+    const ask = async (plan: ReleaseReport): Promise<boolean> => {
+      if (options.dryRun === true) return false;
+      if (plan.virtual_members.length > 0)
+        await confirm(`${reportText(plan)}Remove the virtual members?`, options);
+      return true;
+    };
+    const signal = interruptSignal('the release is unfinished: run the same command again');
+    const report = await commandInAnyMode('release')(commandContext(config), ask, signal);
+    const changed = report.released && report.virtual_members.length > 0;
+    return printChange(options, { ...report, changed }, () => reportText(report));
+  });
 }
 
 function reportText(report: ReleaseReport): Text {

@@ -6,9 +6,9 @@ import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { ALL_MODES } from '../modes.ts';
 import { addOptions, configOf, type Flags } from '../options/command-options.ts';
 import { warnOfUnfinished } from '../pair/unfinished.ts';
+import { addChangingAction, printChange } from '../terminal/change.ts';
 import { commandContext } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
-import { print } from '../terminal/print.ts';
 
 const EXAMPLES = `
 Examples:
@@ -22,24 +22,28 @@ interface ResetFlags extends Flags {
 }
 
 export function resetCommand(parent: Command): void {
-  addOptions(parent.command('reset'), 'log-dump')
+  const command = addOptions(parent.command('reset'), 'log-dump')
     .description("empty a stopped etcd-syncer's data directory, except for the history")
     .option('--force', "also discard the primary's writes that were received during a rehearsal")
     .option('--yes', 'do not ask for confirmation')
-    .addHelpText('after', EXAMPLES)
-    .action(async (flags: ResetFlags) => {
-      const config = configOf(flags);
-      const { dataDir } = config;
-      requireDataDir(dataDir);
-      await using _lock = await dataDir.lock();
-      if (flags.force !== true) await refuseBacklog(dataDir);
-      await warnOfUnfinished(commandContext(config), 'reset');
-      const name = printable(dataDir.path);
-      const use = existsSync(dataDir.archiveOnly.path) ? '' : ', which a failover needs';
-      await confirm(`Delete the log and state in ${name}${use}?`, flags);
-      await dataDir.reset(new Date());
-      print(process.stdout, `Emptied ${name}. Its history and saved data were kept.\n`);
-    });
+    .addHelpText('after', EXAMPLES);
+  addChangingAction(command, async (flags: ResetFlags) => {
+    const config = configOf(flags);
+    const { dataDir } = config;
+    requireDataDir(dataDir);
+    await using _lock = await dataDir.lock();
+    if (flags.force !== true) await refuseBacklog(dataDir);
+    await warnOfUnfinished(commandContext(config), 'reset');
+    const name = printable(dataDir.path);
+    const use = existsSync(dataDir.archiveOnly.path) ? '' : ', which a failover needs';
+    await confirm(`Delete the log and state in ${name}${use}?`, flags);
+    const changed = await dataDir.reset(new Date());
+    return printChange(flags, { changed, data_dir: dataDir.path }, () => [
+      changed
+        ? `Emptied ${name}. Its history and saved data were kept.`
+        : `${name} has no log or state.`,
+    ]);
+  });
 }
 
 /** The standby lacks the writes received during a rehearsal, and the primary may have lost them. */

@@ -8,7 +8,8 @@ import { addOptions, configOf, type Flags, parseClusterId } from '../options/com
 import { noStandbyError } from '../options/needs-standby.ts';
 import { postAndWait } from '../service/long-request.ts';
 import { openOperationServer, withFallback } from '../service/operation-server.ts';
-import { commandContext, interruptSignal, printResult } from '../terminal/command-io.ts';
+import { addChangingAction, printChange, type Reported } from '../terminal/change.ts';
+import { commandContext, interruptSignal } from '../terminal/command-io.ts';
 
 /*
  * The `resync` command, for a source that was restored from a backup or rebuilt. It only rewrites
@@ -33,7 +34,7 @@ interface ResyncFlags extends Flags {
 }
 
 export function resyncCommand(parent: Command): void {
-  addOptions(parent.command('resync'), 'run')
+  const command = addOptions(parent.command('resync'), 'run')
     .description(
       'resynchronize the standby or archive after the primary was restored from a backup or rebuilt',
     )
@@ -44,35 +45,36 @@ export function resyncCommand(parent: Command): void {
       "with --force: the destination's ID, to overwrite keys of a promotion or of another source",
       parseClusterId,
     )
-    .option('--json', 'print the result as a JSON object')
-    .addHelpText('after', EXAMPLES)
-    .action(async (options: ResyncFlags) => {
-      if (options.clusterId !== undefined && options.force !== true)
-        throw new SyncerError('CONFIG_INVALID', '--cluster-id needs --force');
-      const config = configOf(options);
-      if (isArchiveOnly(config) && config.httpUrl === undefined)
-        return await resyncArchive(config, options);
-      await using server = await openOperationServer(options, 'resync');
-      const body = {
-        dry_run: options.dryRun,
-        force: options.force,
-        cluster_id: options.clusterId?.toString(16),
-      };
-      const report = (await withFallback(server, ({ client }) =>
-        postAndWait(client, RESYNC_PATH, body),
-      )) as ResyncReport;
-      const text = report.standby_unchanged ? newTimelineText : resyncText;
-      printResult(options, report, () => text(report));
-    });
+    .addHelpText('after', EXAMPLES);
+  addChangingAction(command, async (options: ResyncFlags) => {
+    if (options.clusterId !== undefined && options.force !== true)
+      throw new SyncerError('CONFIG_INVALID', '--cluster-id needs --force');
+    const config = configOf(options);
+    if (isArchiveOnly(config) && config.httpUrl === undefined)
+      return await resyncArchive(config, options);
+    await using server = await openOperationServer(options, 'resync');
+    const body = {
+      dry_run: options.dryRun,
+      force: options.force,
+      cluster_id: options.clusterId?.toString(16),
+    };
+    const report = (await withFallback(server, ({ client }) =>
+      postAndWait(client, RESYNC_PATH, body),
+    )) as ResyncReport;
+    const text = report.standby_unchanged ? newTimelineText : resyncText;
+    const changed = !(report.dry_run || report.asked_before);
+    return printChange(options, { ...report, changed }, () => text(report));
+  });
 }
 
-async function resyncArchive(config: Config, flags: ResyncFlags): Promise<void> {
+async function resyncArchive(config: Config, flags: ResyncFlags): Promise<Reported> {
   if (flags.clusterId !== undefined) throw noStandbyError();
   const { requestResync } = await import('../../archive/service/resync.ts');
   const request = { force: flags.force === true, dryRun: flags.dryRun === true };
   const signal = interruptSignal('the resync was not requested');
   const report = await requestResync(commandContext(config), request, signal);
-  printResult(flags, report, () => newTimelineText(report));
+  const changed = !(report.dry_run || report.asked_before);
+  return printChange(flags, { ...report, changed }, () => newTimelineText(report));
 }
 
 function newTimelineText(

@@ -1,16 +1,17 @@
 import { printable } from '../../base/util/printable.ts';
+import { UNDO_PATHS } from '../../server/operations/api.ts';
 import {
   describeAttempts,
   describeLeftovers,
   type WriteHoldStatus,
 } from '../../status/cleanup-status.ts';
-import { UNDO_PATHS } from '../../server/operations/api.ts';
 import type { Flags } from '../options/command-options.ts';
 import { refuseKitFile } from '../options/kit-file.ts';
 import { postAndWait } from '../service/long-request.ts';
 import { openOperationServer } from '../service/operation-server.ts';
 import { adviseStart, readService } from '../service/running-service.ts';
-import { preferPlainLog, printResult } from '../terminal/command-io.ts';
+import { printChange, type Reported } from '../terminal/change.ts';
+import { preferPlainLog } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
 import { print } from '../terminal/print.ts';
 
@@ -18,7 +19,7 @@ import { print } from '../terminal/print.ts';
 const RUNNING_SECONDS = 30;
 
 /** `rehearse --confirm-cleanup`: the operator's word that a rehearsal's test is over. */
-export async function confirmCleanup(flags: Flags): Promise<void> {
+export async function confirmCleanup(flags: Flags): Promise<Reported> {
   refuseKitFile(flags.config);
   preferPlainLog(flags);
   await using server = await openOperationServer(flags, 'undo').catch(adviseStart);
@@ -31,7 +32,7 @@ export async function confirmCleanup(flags: Flags): Promise<void> {
   }
   const result = (await postAndWait(server.client, UNDO_PATHS.confirm)) as { confirmed: boolean };
   if (result.confirmed && audit?.leftovers) warn(describeLeftovers(audit.leftovers));
-  printResult(flags, result, () => [
+  return printChange(flags, { ...result, changed: result.confirmed }, () => [
     result.confirmed ? `Confirmed. ${describeEffect(hold)}` : 'There is nothing to confirm.',
   ]);
 }

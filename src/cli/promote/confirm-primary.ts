@@ -4,7 +4,8 @@ import type { Config } from '../../config/options.ts';
 import { requireEndpoints } from '../../config/required.ts';
 import { modeOf } from '../modes.ts';
 import type { Flags } from '../options/command-options.ts';
-import { commandContext, interruptSignal, printResult } from '../terminal/command-io.ts';
+import { printChange, type Reported } from '../terminal/change.ts';
+import { commandContext, interruptSignal } from '../terminal/command-io.ts';
 
 interface ConfirmFlags extends Flags {
   readonly clusterId?: bigint;
@@ -12,7 +13,11 @@ interface ConfirmFlags extends Flags {
 }
 
 /** `promote --confirm-primary`, which needs only the cluster that it names. */
-export async function confirm(config: Config, primary: bigint, flags: ConfirmFlags): Promise<void> {
+export async function confirm(
+  config: Config,
+  primary: bigint,
+  flags: ConfirmFlags,
+): Promise<Reported> {
   if (!modeFacts(config).leadsStandby && config.sourceEndpoints.length === 0)
     requireEndpoints('dest', config);
   const context = commandContext(config);
@@ -31,7 +36,9 @@ export async function confirm(config: Config, primary: bigint, flags: ConfirmFla
   const result = dryRun
     ? `Cluster ${cluster_id} would be recorded as the primary. Nothing was changed.\n`
     : `Cluster ${cluster_id} is the primary, at epoch ${epoch}. Clients may switch to it.\n`;
-  printResult(flags, { cluster_id, ...(dryRun ? { dry_run: true } : { epoch }), warning }, () =>
-    warning ? `Warning: ${warning}.\n${result}` : result,
+  return printChange(
+    flags,
+    { changed: !dryRun, cluster_id, ...(dryRun ? { dry_run: true } : { epoch }), warning },
+    () => (warning ? `Warning: ${warning}.\n${result}` : result),
   );
 }

@@ -23,6 +23,7 @@ const PROBE_MS = 1_000;
 
 export interface WaitOptions {
   readonly mode: Config['mode'];
+  readonly isReversed?: boolean | undefined;
   readonly isPrimaryServing: () => boolean | Promise<boolean>;
   readonly signal: AbortSignal;
   readonly terminal?: Terminal;
@@ -33,7 +34,7 @@ export async function waitIfServing(
   method: Pick<PromotionMethod, 'assess'>,
   request: PromotionRequest,
   flags: { readonly yes?: boolean; readonly json?: boolean },
-  { mode, isPrimaryServing, signal, terminal }: WaitOptions,
+  { mode, isReversed, isPrimaryServing, signal, terminal }: WaitOptions,
 ): Promise<void> {
   const output = terminal?.output ?? process.stdout;
   if (!output.isTTY || flags.json || flags.yes || request.dryRun || !request.acceptLoss) return;
@@ -43,7 +44,7 @@ export async function waitIfServing(
   if (!plan.ready || plan.promoted_at !== undefined) return;
   print(output, [
     'The primary is serving. A failover loses the writes that it accepts from now on.',
-    `To lose nothing, press Ctrl-C, and ${modeOf({ mode }).promotion.losslessAlternative}.`,
+    `To lose nothing, press Ctrl-C, and ${modeOf({ mode }).promotion.losslessAlternative(isReversed ? 'source' : 'destination')}.`,
     `The failover begins in ${WAIT_SECONDS} s. --yes skips this wait.`,
   ]);
   await pause(1_000 * WAIT_SECONDS, signal);

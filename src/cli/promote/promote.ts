@@ -29,11 +29,11 @@ import { refuseKitFile } from '../options/kit-file.ts';
 import { currentConfigOf } from '../options/load-config.ts';
 import { readSeenRevision } from '../pair/find/gateways.ts';
 import { givenOptions, openTarget, verifyTarget } from '../service/target.ts';
+import { addChangingAction, printChange, type Reported, UNCHANGED } from '../terminal/change.ts';
 import {
   hasPlainLog,
   interruptSignal,
   preferPlainLog,
-  printJson,
   stderrLogger,
 } from '../terminal/command-io.ts';
 import { addVerbose } from '../terminal/verbose.ts';
@@ -99,7 +99,7 @@ interface PromoteFlags extends StandbyOnlyFlags, UndoFlags {
 }
 
 export function promoteCommand(parent: Command): void {
-  addVerbose(
+  const command = addVerbose(
     addOptions(parent.command('promote'), 'promote'),
     "the learner's removal, why clients need a restart, and advice on locks and proxies",
   )
@@ -147,12 +147,11 @@ export function promoteCommand(parent: Command): void {
     )
     .addOption(watcherOption())
     .option('--check', 'compare the standby with the primary before ending replication')
-    .option('--json', 'print the result as a JSON object')
-    .addHelpText('after', EXAMPLES)
-    .action(runPromote);
+    .addHelpText('after', EXAMPLES);
+  addChangingAction(command, runPromote);
 }
 
-export async function runPromote(options: PromoteFlags): Promise<void> {
+export async function runPromote(options: PromoteFlags): Promise<Reported> {
   validateFlags(options);
   if (!options.standbyOnly) refuseKitFile(options.config);
   preferPlainLog(options);
@@ -163,16 +162,26 @@ export async function runPromote(options: PromoteFlags): Promise<void> {
   if (options.undo) return await (await import('./undo.ts')).runUndo(options);
   const { standbyOnly } = options;
   const report = new ReportPrinter(process.stdout);
-  const { status, url } = await promote(options, report);
+  const {
+    status,
+    url,
+    isRepeated = status.promoted_before === true,
+  } = await promote(options, report);
   const isReady = status.ready && status.error === undefined;
   if (isReady && !options.dryRun) {
     const { config } = settingsOf(options);
     await forgetLastError(config.dataDir, stderrLogger(config));
   }
-  const shown = report.forText(status);
-  if (options.json) printJson({ url, standby_only: standbyOnly, ...status });
-  else report.printFinal(status, standbyOnly ? standbyOnlyText(shown) : promotionText(shown, url));
   if (!isReady) process.exitCode = EXIT_NOT_READY;
+  const hasPromoted = status.promoted_at !== undefined && status.step !== 'refused' && !isRepeated;
+  // An interrupted promotion may have been recorded, and a fence outlasts a refusal.
+  const mayHaveChanged = hasPromoted || report.hasFenced || status.error?.code === 'INTERRUPTED';
+  const changed = !options.dryRun && mayHaveChanged;
+  return printChange(options, { changed, url, standby_only: standbyOnly, ...status }, () => {
+    const shown = report.forText(status);
+    const lines = standbyOnly ? standbyOnlyText(shown) : promotionText(shown, url);
+    return void report.printFinal(status, isRepeated && !changed ? [...lines, UNCHANGED] : lines);
+  });
 }
 
 function validateFlags(flags: PromoteFlags): void {
@@ -190,7 +199,11 @@ function validateFlags(flags: PromoteFlags): void {
 async function promote(
   flags: PromoteFlags,
   report: ReportPrinter,
-): Promise<{ readonly status: PromotionStatus; readonly url?: string }> {
+): Promise<{
+  readonly status: PromotionStatus;
+  readonly url?: string;
+  readonly isRepeated?: boolean;
+}> {
   const loaded = settingsOf(flags);
   const { config } = loaded;
   const given = givenOptions(flags);
@@ -218,7 +231,7 @@ async function promote(
       if (flags.rehearsal)
         return await rehearse(method, request, flags, report, fence !== undefined);
       if (method.mayCloseRecord) await confirmPlanned(method, request, flags);
-      await waitIfServing(method, request, flags, { mode: target.mode, isPrimaryServing, signal });
+      await waitIfServing(method, request, flags, { ...target, isPrimaryServing, signal });
       return await fenceAndPromote(method, request, fence);
     };
     return { options, run };
@@ -239,6 +252,8 @@ async function promote(
   try {
     const service = await verifyTarget(running, config, given, logger);
     refuseAfterReturn(service);
+    const earlier = flags.rehearsal && !flags.dryRun ? begunRehearsal(service) : undefined;
+    if (earlier !== undefined) return { status: earlier, url: running.url, isRepeated: true };
     const { source, destination } = service.member_lists ?? {};
     report.upgradeAdvice = adviseAfterUpgrade(source?.versions, destination?.versions);
     const isAtSocket = running.url === socketUrl(config.dataDir);
@@ -264,6 +279,11 @@ async function promote(
       probePrimary({ ...context, config: await inCurrentDirection(context) });
     return { status: await run(method, probe) };
   }
+}
+
+function begunRehearsal({ phase, promotion }: Status): PromotionStatus | undefined {
+  const hasBegun = phase === 'rehearsing' && promotion?.rehearsal && promotion.step === 'done';
+  return hasBegun && promotion.error === undefined ? promotion : undefined;
 }
 
 /** A repeated command would otherwise tell clients to switch, while the gateways stay. */

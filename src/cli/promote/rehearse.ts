@@ -1,5 +1,6 @@
 import { type Command, Option } from 'commander';
 import { addOptions, parseClusterId } from '../options/command-options.ts';
+import { addChangingAction, type Reported } from '../terminal/change.ts';
 import { addVerbose } from '../terminal/verbose.ts';
 import { watcherOption } from './frozen-watchers.ts';
 import { runPromote } from './promote.ts';
@@ -16,7 +17,10 @@ promotion, so a routine can use it safely. Only \`etcd-syncer promote --undo\` d
 Exit code 0: started or ended, or ready in a dry run; 3: failed or not ready, with the reason in the output.`;
 
 export function rehearseCommand(parent: Command): void {
-  addVerbose(addOptions(parent.command('rehearse'), 'promote'), 'advice on locks and watches')
+  const command = addVerbose(
+    addOptions(parent.command('rehearse'), 'promote'),
+    'advice on locks and watches',
+  )
     .description('test a failover while the primary keeps its clients, or end that test')
     .addOption(
       new Option('--end', "save and discard the test's writes, and catch up").conflicts([
@@ -39,18 +43,17 @@ export function rehearseCommand(parent: Command): void {
       "with --end: the standby's cluster ID, if the test has erased the rehearsal's record",
       parseClusterId,
     )
-    .option('--json', 'print the result as a JSON object')
-    .addHelpText('after', EXAMPLES)
-    .action(runRehearse);
+    .addHelpText('after', EXAMPLES);
+  addChangingAction(command, runRehearse);
 }
 
 async function runRehearse({
   end,
   confirmCleanup,
   ...flags
-}: Record<string, unknown>): Promise<void> {
+}: Record<string, unknown>): Promise<Reported> {
   if (confirmCleanup) return await (await import('./confirm-cleanup.ts')).confirmCleanup(flags);
-  await runPromote({
+  return await runPromote({
     ...flags,
     ...(end ? { undo: true, endsOnlyRehearsal: true } : { rehearsal: true }),
   });

@@ -61,6 +61,10 @@ export class ReportPrinter {
     this.#flags.push(flag);
   }
 
+  get hasFenced(): boolean {
+    return this.#flags.length > 0;
+  }
+
   /** Call this when a step is printed, because the advice is then no longer the last line. */
   noteStep(): void {
     this.#endsWithAdvice = false;

@@ -2,9 +2,9 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { admitIn, WHILE_PROMOTING } from '../../base/errors/state-table.ts';
 import { pause } from '../../base/util/pause.ts';
 import { realPromotionError, type UndoPlan } from '../../promotion/undo.ts';
-import { describeUndoStep, type UndoStatus } from '../../status/rehearsal-status.ts';
 import { UNDO_PATHS } from '../../server/operations/api.ts';
 import type { Status } from '../../server/status/status.ts';
+import { describeUndoStep, type UndoStatus } from '../../status/rehearsal-status.ts';
 import type { Flags } from '../options/command-options.ts';
 import { followAttempt, isCopying, StepPrinter } from '../service/follow.ts';
 import { postAndWait } from '../service/long-request.ts';
@@ -14,8 +14,9 @@ import {
   withFallback,
 } from '../service/operation-server.ts';
 import { adviseStart, readService } from '../service/running-service.ts';
+import { printChange, type Reported } from '../terminal/change.ts';
 import { clusterName } from '../terminal/cluster-names.ts';
-import { interruptSignal, printResult } from '../terminal/command-io.ts';
+import { interruptSignal } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
 import { print } from '../terminal/print.ts';
 import { ServiceTasks } from '../terminal/progress.ts';
@@ -58,7 +59,7 @@ interface Command {
 }
 
 /** `promote --undo` and `rehearse --end`. A service continues the undo if this command is killed. */
-export async function runUndo(flags: UndoFlags): Promise<void> {
+export async function runUndo(flags: UndoFlags): Promise<Reported> {
   const signal = interruptSignal(
     'the command was interrupted: repeat it to follow or finish the undo',
   );
@@ -66,9 +67,9 @@ export async function runUndo(flags: UndoFlags): Promise<void> {
   const service = (await readService(flags)) ?? (server.isInProcess ? undefined : server.status);
   const undone = await withFallback(server, used => undo({ flags, server: used, service, signal }));
   const write_hold = service && (await readService(flags))?.replica?.write_hold;
-  const result = { ...undone, write_hold };
-  printResult(flags, result, () => resultText(result, service ?? server.status));
+  const result = { ...undone, write_hold, changed: undone.outcome === 'undone' };
   if (result.outcome === 'not-ready') process.exitCode = EXIT_NOT_READY;
+  return printChange(flags, result, () => resultText(result, service ?? server.status));
 }
 
 async function undo(command: Command): Promise<UndoResult> {

@@ -6,12 +6,8 @@ import { startCommand } from '../../config/systemd.ts';
 import type { AdoptReport, AdoptRequest } from '../../modes/commands.ts';
 import { commandIn, modeOf } from '../modes.ts';
 import { addOptions, type Flags, parseClusterId, settingsOf } from '../options/command-options.ts';
-import {
-  commandContext,
-  interruptSignal,
-  preferPlainLog,
-  printResult,
-} from '../terminal/command-io.ts';
+import { addChangingAction, printChange } from '../terminal/change.ts';
+import { commandContext, interruptSignal, preferPlainLog } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
 import { detail, item, printableLines, type Text } from '../terminal/print.ts';
 
@@ -30,33 +26,38 @@ Exit code 0: adopted, or ready in a dry run; 3: refused or rolled back, with the
 interface AdoptFlags extends Flags, AdoptRequest {}
 
 export function adoptCommand(parent: Command): void {
-  addOptions(parent.command('adopt'), 'run')
+  const command = addOptions(parent.command('adopt'), 'run')
     .description('make a cluster that has data the standby, after saving that data (replica mode)')
     .option('--overwrite <cluster-id>', "the destination's cluster ID, in hex", parseClusterId)
     .option('--force', 'with --overwrite: also replace data that is not a copy of the primary')
     .option('--dry-run', 'show the plan without changing anything')
     .option('--yes', 'do not ask for confirmation')
-    .option('--json', 'print the result as a JSON object')
-    .addHelpText('after', EXAMPLES)
-    .action(async (flags: AdoptFlags) => {
-      preferPlainLog(flags);
-      const loaded = settingsOf(flags);
-      const { config } = loaded;
-      const adopt = commandIn(config, 'adopt');
-      if (flags.force && flags.overwrite === undefined)
-        throw new SyncerError('CONFIG_INVALID', '--force needs --overwrite');
-      refuseUnsafeOptions(loaded);
-      modeOf(config).validateOptions(config);
-      await modeOf(config).validateFiles(config, process.env);
+    .addHelpText('after', EXAMPLES);
+  addChangingAction(command, async (flags: AdoptFlags) => {
+    preferPlainLog(flags);
+    const loaded = settingsOf(flags);
+    const { config } = loaded;
+    const adopt = commandIn(config, 'adopt');
+    if (flags.force && flags.overwrite === undefined)
+      throw new SyncerError('CONFIG_INVALID', '--force needs --overwrite');
+    refuseUnsafeOptions(loaded);
+    modeOf(config).validateOptions(config);
+    await modeOf(config).validateFiles(config, process.env);
 
-      const question = "Replace the new standby's data with the primary's?";
-      const report = await adopt(commandContext(config), {
-        ...flags,
-        confirm: plan => confirm(`${reportText(plan, config)}${question}`, flags),
-        signal: interruptSignal('it was interrupted'),
-      });
-      printResult(flags, report, () => reportText(report, config));
+    const question = "Replace the new standby's data with the primary's?";
+    const report = await adopt(commandContext(config), {
+      ...flags,
+      confirm: plan => confirm(`${reportText(plan, config)}${question}`, flags),
+      signal: interruptSignal('it was interrupted'),
     });
+    if (report === 'adopted-before')
+      return printChange(flags, { changed: false, adopted: true }, () => [
+        `The standby has been adopted already. To seed it, start etcd-syncer: ${startCommand(config.config)}.`,
+      ]);
+    return printChange(flags, { ...report, changed: report.adopted }, () =>
+      reportText(report, config),
+    );
+  });
 }
 
 function reportText(report: AdoptReport, { ha, config }: Config): Text {

@@ -13,7 +13,8 @@ import { commandIn } from '../modes.ts';
 import { BACKUP_HELP, defaultWorkDir, withBackup } from '../options/backup.ts';
 import { addOptions, type Flags, parseClusterId, parseCount } from '../options/command-options.ts';
 import { loadKeyConfig } from '../options/load-config.ts';
-import { commandContext, printResult, stopOnSignal } from '../terminal/command-io.ts';
+import { addChangingAction, printChange, type Reported } from '../terminal/change.ts';
+import { commandContext, stopOnSignal } from '../terminal/command-io.ts';
 import {
   parseMembers,
   restoreCommands,
@@ -92,28 +93,25 @@ export function bootstrapCommand(parent: Command): void {
       "with --standby-out: the standby's initial revision, which must exceed any that the primary will ever reach (default: 10^12 above the primary's, rounded up)",
       parseCount,
     )
-    .option('--json', 'print the result as a JSON object')
-    .addHelpText('after', EXAMPLES)
-    .action(async (options: BootstrapFlags) => {
-      limitHeapGrowth();
-      const config = await loadKeyConfig(options);
-      commandIn(config, 'bootstrap');
-      const conflict = findFlagConflict(options);
-      if (conflict !== undefined) throw new SyncerError('CONFIG_INVALID', conflict);
-      if (options.standbyOut === undefined) requireEndpoints('dest', config);
-      else if (options.snapshot === undefined) requireEndpoints('source', config);
-      const context = commandContext(config);
-      const { snapshot, standbyOut } = options;
-      if (snapshot === undefined) {
-        await (standbyOut === undefined ? fromSource : buildNewStandby)(context, options);
-        return;
-      }
-      await withBackup(snapshot, { workDir: await defaultWorkDir(config) }, ({ path }) =>
-        standbyOut === undefined
-          ? bootstrapFromFile(context, options, path)
-          : buildNewStandby(context, { ...options, snapshot: path }),
-      );
-    });
+    .addHelpText('after', EXAMPLES);
+  addChangingAction(command, async (options: BootstrapFlags) => {
+    limitHeapGrowth();
+    const config = await loadKeyConfig(options);
+    commandIn(config, 'bootstrap');
+    const conflict = findFlagConflict(options);
+    if (conflict !== undefined) throw new SyncerError('CONFIG_INVALID', conflict);
+    if (options.standbyOut === undefined) requireEndpoints('dest', config);
+    else if (options.snapshot === undefined) requireEndpoints('source', config);
+    const context = commandContext(config);
+    const { snapshot, standbyOut } = options;
+    if (snapshot === undefined)
+      return await (standbyOut === undefined ? fromSource : buildNewStandby)(context, options);
+    return await withBackup(snapshot, { workDir: await defaultWorkDir(config) }, ({ path }) =>
+      standbyOut === undefined
+        ? bootstrapFromFile(context, options, path)
+        : buildNewStandby(context, { ...options, snapshot: path }),
+    );
+  });
 }
 
 function findFlagConflict(flags: BootstrapFlags): string | undefined {
@@ -135,7 +133,7 @@ async function bootstrapFromFile(
   context: Context,
   flags: BootstrapFlags,
   snapshot: string,
-): Promise<void> {
+): Promise<Reported> {
   const bootstrap = await commandIn(context.config, 'bootstrap').fromSnapshot({
     ...context,
     snapshot,
@@ -146,19 +144,20 @@ async function bootstrapFromFile(
   const report = await bootstrap.run();
   // JSON cannot hold a 64-bit ID as a number.
   const clusterId = report.clusterId.toString(16);
-  printResult(flags, { ...report, clusterId }, () => reportText(report, flags));
+  return printChange(flags, { ...report, clusterId }, () => reportText(report, flags));
 }
 
 /**
  * Replicates until the destination has caught up, then stops. The source's leader decides whether
  * to send a snapshot or its log.
  */
-async function fromSource(context: Context, flags: BootstrapFlags): Promise<void> {
+async function fromSource(context: Context, flags: BootstrapFlags): Promise<Reported> {
   const { config, logger } = context;
   await requireMirrorConfig(config, process.env);
   // Reject an existing file up front. Failing later would make the leader resend its snapshot over
   // and over.
   if (flags.snapshotOut !== undefined) await requireCreatable(flags.snapshotOut);
+  const isNew = (await config.dataDir.identity.read()) === undefined;
   const server = new Server(
     context,
     await commandIn(config, 'bootstrap').loadService(flags.snapshotOut),
@@ -167,10 +166,12 @@ async function fromSource(context: Context, flags: BootstrapFlags): Promise<void
   const preflight = logPreflight(context, stopPreflight.signal);
   stopOnSignal(() => server.stop());
   let caughtUpIndex: number | undefined;
+  let changed = true;
   const timer = setInterval(() => {
-    const { phase, positions } = server.status();
+    const { phase, positions, destination } = server.status();
     if (phase !== 'replicating' || caughtUpIndex !== undefined) return;
     caughtUpIndex = positions.confirmed;
+    changed = isNew || destination.operations !== 0;
     server.stop();
   }, POLL_MS);
   try {
@@ -190,11 +191,9 @@ async function fromSource(context: Context, flags: BootstrapFlags): Promise<void
       `the leader sent its log instead of a snapshot, so ${flags.snapshotOut} was not written`,
     );
   }
-  process.stdout.write(
-    flags.json === true
-      ? `${JSON.stringify({ index: caughtUpIndex })}\n`
-      : `The standby is at entry ${caughtUpIndex}.\n`,
-  );
+  return printChange(flags, { changed, index: caughtUpIndex }, () => [
+    `The standby is at entry ${caughtUpIndex}.`,
+  ]);
 }
 
 function reportText(report: BootstrapReport, { dryRun }: BootstrapFlags): string {
@@ -223,7 +222,7 @@ function reportText(report: BootstrapReport, { dryRun }: BootstrapFlags): string
  * new destination cluster (the standby) is restored, and prints the commands that restore it and
  * start replication.
  */
-async function buildNewStandby(context: Context, flags: BootstrapFlags): Promise<void> {
+async function buildNewStandby(context: Context, flags: BootstrapFlags): Promise<Reported> {
   const { snapshot, clusterId, standbyOut: out = '', standbyRevision: revision } = flags;
   const standby = await commandIn(context.config, 'bootstrap').buildStandby({
     ...context,
@@ -237,12 +236,13 @@ async function buildNewStandby(context: Context, flags: BootstrapFlags): Promise
   const restore = restoreCommands(out, flags.initialCluster);
   const run = runCommandOf(flags);
   const result = {
+    changed: true,
     file: out,
     ...report,
     clusterId: report.clusterId.toString(16),
     commands: { restore, run },
   };
-  printResult(flags, result, () => formatInstructions(out, report, restore, run));
+  return printChange(flags, result, () => formatInstructions(out, report, restore, run));
 }
 
 function formatInstructions(

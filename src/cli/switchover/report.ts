@@ -1,4 +1,5 @@
 import type { Restart } from '../../promotion/restarts.ts';
+import type { Status } from '../../server/status/status.ts';
 import type {
   PlannedForwarding,
   SwitchoverAttempt,
@@ -13,9 +14,6 @@ const PAUSE =
   'Writes pause briefly. If the link between the primary and etcd-syncer fails meanwhile, they stop until it returns.';
 const MOVE_CLIENTS =
   'Move its clients at once: their writes will fail, and their leases will expire.';
-
-const SWITCH_BACK =
-  'Leave the configuration file unchanged. To switch back, run `etcd-syncer switchover` again.';
 
 /** After the roles are swapped, the service is usually at the primary's site. */
 export const KEEP_KIT =
@@ -77,6 +75,15 @@ export function describeForwarding({ forwards_writes, extra_access }: PlannedFor
     : `Afterwards the old primary is read-only, because ${extra_access}. To forward its writes anyway, run etcd-syncer with --forward-writes.`;
 }
 
+/** After a promotion, the cluster is the primary, but lacks the standby that a switchover would have left. */
+export function alreadyPrimaryText(id: string | undefined, { overview }: Status): Text {
+  const advice = 'It was promoted, and has no standby until you run `etcd-syncer failback`.';
+  return printableLines([
+    `${id === undefined ? 'That cluster' : `Cluster ${clusterName(id)}`} is already the primary.`,
+    ...(overview?.primary.cluster === 'destination' ? [advice] : []),
+  ]);
+}
+
 export function endText(end: SwitchoverEnd): Text {
   const { outcome, seconds, error, plan } = end;
   const [from, to] = [clusterName(end.from), clusterName(end.to)];
@@ -86,7 +93,10 @@ export function endText(end: SwitchoverEnd): Text {
       `Switchover complete${time}: cluster ${to} is the primary, and cluster ${from} is its standby.`,
       ...restartLines(plan?.restarts),
       ...initialClusterAdvice(plan?.source.initial_cluster),
-      ...details(KEEP_KIT, SWITCH_BACK),
+      ...details(
+        KEEP_KIT,
+        `Leave the configuration file unchanged. To switch back, run \`etcd-syncer switchover --to=${end.from}\`.`,
+      ),
       `Switch clients to the new primary${plan ? `: ${[...new Set(plan.standby.client_urls)].join()}` : '.'}`,
     ]);
   }

@@ -7,7 +7,8 @@ import { print, type Text } from './print.ts';
  * `printChange` returns, so the compiler finds a path that does not.
  */
 
-const REPORTED = Symbol('reported');
+const BRAND = Symbol('reported');
+const REPORTED = { [BRAND]: true };
 export type Reported = typeof REPORTED;
 
 export interface Change {
@@ -15,7 +16,8 @@ export interface Change {
   readonly changed: boolean;
 }
 
-const SAYS_UNCHANGED = /nothing was (changed|written)/i;
+export const UNCHANGED = 'Nothing was changed.';
+const SAYS_UNCHANGED = /nothing was (changed|written)|was a dry run/i;
 
 /** Adds --json and the action. */
 export function addChangingAction<Args extends unknown[]>(
@@ -27,19 +29,22 @@ export function addChangingAction<Args extends unknown[]>(
     .action(async (...args) => void (await action(...(args as Args))));
 }
 
-/** Prints `result` with --json. Otherwise it prints `text`, and adds that nothing was changed if that does not say so. */
+/**
+ * Prints `result` with --json. Otherwise it prints `text`, and adds that nothing was changed if that
+ * does not say so.
+ *
+ * @param text returns undefined if the command prints its own
+ */
 export function printChange<Result extends Change>(
   { json }: { readonly json?: boolean },
   { changed, ...fields }: Result,
-  text: () => Text,
-  format?: (value: unknown) => string,
+  text: () => Text | undefined,
+  format?: (value: object) => string,
 ): Reported {
   if (json === true) printJson({ changed, ...fields }, format);
-  else {
-    const shown = text();
-    if (shown.length > 0) print(process.stdout, shown);
-    if (!changed && !SAYS_UNCHANGED.test(String(shown)))
-      print(process.stdout, ['Nothing was changed.']);
-  }
+  const shown = json === true ? undefined : text();
+  if (shown === undefined) return REPORTED;
+  if (shown.length > 0) print(process.stdout, shown);
+  if (!changed && !SAYS_UNCHANGED.test(String(shown))) print(process.stdout, [UNCHANGED]);
   return REPORTED;
 }

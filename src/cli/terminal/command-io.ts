@@ -57,7 +57,7 @@ export function commandContext(config: Config): Context {
 /** Prints a command's result: `object` with --json, otherwise the human-readable `text`. */
 export function printResult(
   { json }: { readonly json?: boolean },
-  object: unknown,
+  object: object,
   text: () => Text,
 ): void {
   if (json === true) printJson(object);

@@ -4,8 +4,8 @@ let hasDocument = false;
 
 /** @param format for a result with keys or values, which need their own escapes */
 export function printJson(
-  object: unknown,
-  format = (value: unknown): string => JSON.stringify(value, null, 2),
+  object: object,
+  format = (value: object): string => JSON.stringify(value, null, 2),
 ): void {
   hasDocument = true;
   process.stdout.write(`${format(object)}\n`);

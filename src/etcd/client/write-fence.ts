@@ -35,11 +35,15 @@ export async function raiseWriteFence(client: EtcdClient): Promise<void> {
   await client.raiseNoSpace(WRITE_FENCE_ID);
 }
 
+/** False also if the user may not list the alarms. */
+export async function hasWriteFence(client: EtcdClient): Promise<boolean> {
+  const alarms = (await unlessDenied(client.alarms())) ?? [];
+  return alarms.some(
+    ({ memberId, type }) => memberId === WRITE_FENCE_ID && type === AlarmType.NoSpace,
+  );
+}
+
 /** Leaves any real alarm, and needs no permission at a cluster without the fence. */
 export async function liftWriteFence(client: EtcdClient): Promise<void> {
-  const alarms = (await unlessDenied(client.alarms())) ?? [];
-  if (
-    alarms.some(({ memberId, type }) => memberId === WRITE_FENCE_ID && type === AlarmType.NoSpace)
-  )
-    await client.disarmNoSpace(WRITE_FENCE_ID);
+  if (await hasWriteFence(client)) await client.disarmNoSpace(WRITE_FENCE_ID);
 }

@@ -8,7 +8,6 @@ import { seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
 import { configurationOf } from '../../config/configuration.ts';
-import type { Progress } from '../../status/phase.ts';
 import { clusterIdOfSnapshot, verifySnapshotFile } from '../../download/verified-snapshot.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { BootstrapOptions, BootstrapReport } from '../../modes/commands.ts';
@@ -20,6 +19,7 @@ import { HttpServer } from '../../server/http/server.ts';
 import { buildStatus } from '../../server/status/build-status.ts';
 import { exportMetrics } from '../../server/status/export-metrics.ts';
 import type { Status } from '../../server/status/status.ts';
+import type { Progress } from '../../status/phase.ts';
 import { closeStorage, openStorage, type Storage } from '../../storage/data-dir/storage.ts';
 import type { PendingSnapshot } from '../../storage/snapshot/pending-snapshots.ts';
 import { readCheckpointEarly } from '../guards/read-checkpoint.ts';
@@ -44,7 +44,10 @@ import { previewSeeding } from './seeding-preview.ts';
 
 type Options = BootstrapOptions & { readonly identify: IdentifySource };
 
-type Outcome = Pick<BootstrapReport, 'preview' | 'checkpoint' | 'operations' | 'comparisonDue'>;
+type Outcome = Pick<
+  BootstrapReport,
+  'changed' | 'preview' | 'checkpoint' | 'operations' | 'comparisonDue'
+>;
 
 /**
  * Loads a snapshot file into the local state, and seeds the destination from it. Running it again
@@ -183,7 +186,11 @@ export class Bootstrap {
       writer.stop();
       await Promise.allSettled([writing, installing]);
     }
-    return outcomeAt(writer.checkpoint, writer.stats.operations);
+    const outcome = outcomeAt(writer.checkpoint, writer.stats.operations);
+    return {
+      ...outcome,
+      changed: outcome.operations > 0 || outcome.checkpoint !== (checkpoint?.index ?? 0),
+    };
   }
 
   async #preview(
@@ -230,7 +237,7 @@ export class Bootstrap {
         onProgress,
       }),
     );
-    return { preview, checkpoint: index, operations: 0, comparisonDue: false };
+    return { changed: false, preview, checkpoint: index, operations: 0, comparisonDue: false };
   }
 
   /**
@@ -273,6 +280,7 @@ export class Bootstrap {
 function outcomeAt(checkpoint: Checkpoint | undefined, operations: number): Outcome {
   const { index = 0 } = checkpoint ?? {};
   return {
+    changed: false,
     preview: undefined,
     checkpoint: index,
     operations,

@@ -10,7 +10,7 @@ import { type AdoptionRecord, adoptionFile } from '../records/adoption-record.ts
 import { withStoredDirection } from '../records/direction.ts';
 import { knownClustersFile, urlsOf } from '../records/known-clusters.ts';
 import { readStoredState } from '../records/stored-state.ts';
-import { detectStage } from './detect.ts';
+import { detectStage, type Stage } from './detect.ts';
 import { type AdoptionPlan, planAdoption } from './plan.ts';
 import { lockStopped, refuse } from './refusals.ts';
 import { Adoption } from './steps.ts';
@@ -24,7 +24,7 @@ const RECHECK_MS = 100;
 export async function adoptDestination(
   given: Context,
   options: AdoptOptions,
-): Promise<AdoptReport> {
+): Promise<AdoptReport | 'adopted-before'> {
   const { dryRun, confirm, signal } = options;
   await using _ = dryRun ? undefined : await lockStopped(given.config.dataDir);
   admitIn(await readStoredState(given.config.dataDir), 'adopt');
@@ -40,14 +40,16 @@ export async function adoptDestination(
   }
 
   const context = await withStandbyPeers(directed);
-  let plan = await makePlan(context, peers, options);
+  const stage = await detectStage(context, peers.http);
+  if (await awaitsSeeding(context, stage, options)) return 'adopted-before';
+  let plan = await makePlan(context, stage, peers, options);
   const report = reportOfPlan(plan);
   if (dryRun) return report;
   const askedMs = performance.now();
   await confirm(report);
   if (performance.now() - askedMs > RECHECK_MS) {
     const wasWarned = plan.overruled !== undefined;
-    plan = await makePlan(context, peers, options);
+    plan = await makePlan(context, await detectStage(context, peers.http), peers, options);
     refuse(
       !wasWarned && plan.overruled && `${plan.overruled.reason}, unlike in the confirmed plan`,
     );
@@ -67,12 +69,22 @@ export async function adoptDestination(
   return { ...report, adopted: true, saved: adoption.saved };
 }
 
+/** True if an adoption has ended, and no service has run since, which would have added a learner. */
+async function awaitsSeeding(
+  { config: { dataDir } }: Context,
+  { kind, view }: Stage,
+  { overwrite = view.clusterId }: AdoptOptions,
+): Promise<boolean> {
+  if (kind !== 'standby' || overwrite !== view.clusterId) return false;
+  return (await dataDir.standbySaved.read()) !== undefined && !(await dataDir.identity.read());
+}
+
 async function makePlan(
   context: Context,
+  stage: Stage,
   peers: PeerClient,
   { signal, overwrite, force }: AdoptOptions,
 ): Promise<AdoptionPlan> {
-  const stage = await detectStage(context, peers.http);
   if (stage.kind === 'ordinary' && stage.adoptionBlocker) throw stage.adoptionBlocker;
   const { kind, view } = stage;
   refuse(

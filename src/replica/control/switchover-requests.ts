@@ -1,7 +1,8 @@
 import { required } from '../../base/util/required.ts';
 import type { Config } from '../../config/options.ts';
-import type { SwitchoverCheck, SwitchoverStatus } from '../../status/switchover-status.ts';
 import type { ModeContext } from '../../server/mode.ts';
+import type { SwitchoverApi } from '../../server/operations/api.ts';
+import type { SwitchoverCheck, SwitchoverStatus } from '../../status/switchover-status.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { switchoverRefused } from '../core/admission.ts';
 import {
@@ -10,7 +11,6 @@ import {
   type SwitchoverPlan,
 } from '../records/switchover-record.ts';
 import { type CheckedPlan, type InstanceSurvey, planSwitchover } from '../switchover/plan.ts';
-import type { SwitchoverApi } from '../../server/operations/api.ts';
 import type { Controller } from './controller.ts';
 
 /** Handles the requests of `etcd-syncer switchover`. */
@@ -27,10 +27,15 @@ export class SwitchoverRequests implements SwitchoverApi {
     const { store, operations, state } = this.#controller;
     const { count } = store.record;
     const { switchoverStatus: attempt, failbackStatus: failback } = operations;
+    // The last step counts the switchover, and removes its record.
+    const isCounted = attempt?.step === 'promoting' && store.record.pending === undefined;
+    const to_configured_as = (isCounted ? count : count + 1) % 2 === 1 ? 'destination' : 'source';
     return {
       count,
       reversed: count % 2 === 1,
-      ...(attempt && { attempt }),
+      ...(attempt && {
+        attempt: { ...attempt, ...(attempt.seconds === undefined && { to_configured_as }) },
+      }),
       ...(state.switchover?.isRunning === false && { pending: true }),
       ...(failback && { failback }),
       ...(state.switchover?.rollback === 'suspended' && { rollback_suspended: true }),

@@ -3,6 +3,7 @@ import type { Member } from '../../base/model/changes.ts';
 import { isVirtual } from '../../base/model/virtual-members.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
+import { configuredSide } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
 import { advertiseUrls, standbyAdvertiseUrls } from '../../config/own-urls.ts';
 import { findCluster } from '../../learner/membership/learner-member.ts';
@@ -12,9 +13,9 @@ import { checkOldHistory } from '../../old-source/rebuilt.ts';
 import { type ClusterView, discover } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import type { PeerServer } from '../../transport/server.ts';
-import { requireDistinctIdSuffixes } from '../member-lists/standby-cluster.ts';
 import { failbackRefused } from '../core/admission.ts';
 import { termLimitAfter } from '../core/claim.ts';
+import { requireDistinctIdSuffixes } from '../member-lists/standby-cluster.ts';
 import { openPeerClient, sourcePeerSettings, standbyPeerSettings } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
 import { readEndReason } from '../records/end-markers.ts';
@@ -98,7 +99,7 @@ export async function planFailback(
     const hasReversed = (await switchoverFile(dataDir).read())?.last !== undefined;
     const since = hasReversed ? ' since the last failback or switchover, which is complete' : '';
     throw failbackRefused(
-      `the standby has not been promoted${since}: to swap two healthy clusters, use \`etcd-syncer switchover\``,
+      `the standby has not been promoted${since}: to swap two healthy clusters, use \`etcd-syncer switchover --to=${configuredSide('source', config) === 'source' ? 'destination' : 'source'}\``,
     );
   }
   using sourcePeers = await openPeerClient(sourcePeerSettings(config), logger);

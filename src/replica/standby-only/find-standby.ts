@@ -16,7 +16,7 @@ const REVERSED =
   'the roles are reversed: the cluster that is configured as the source is the standby';
 
 const SERVING =
-  'the cluster that is configured as the destination is the primary, and is serving, so its standby is not promoted. If etcd-syncer is running, use `etcd-syncer switchover` on its host. To fail over anyway, stop the primary first';
+  'the cluster that is configured as the destination is the primary, and is serving, so its standby is not promoted. If etcd-syncer is running, use `etcd-syncer switchover --to=source` on its host. To fail over anyway, stop the primary first';
 
 type Purpose = 'promotion' | 'test';
 

@@ -324,8 +324,9 @@ export class DataDir {
   /**
    * Deletes the state of every direction. The history and saved data stay, the old source's under a
    * new name, so that a later promotion does not continue it. The caller must hold the lock.
+   * Returns false if there was no state.
    */
-  async reset(now: Date): Promise<void> {
+  async reset(now: Date): Promise<boolean> {
     const records = [
       SWITCHOVER_RECORD,
       INSTANCE_LIST,
@@ -347,12 +348,14 @@ export class DataDir {
       records.includes(name) ||
       DIRECTION_FOLDER.test(name) ||
       name.startsWith(FORMER_STATE_PREFIX);
-    for (const name of await readdir(this.root.path)) {
+    const names = await readdir(this.root.path);
+    for (const name of names) {
       const path = join(this.root.path, name);
       if (isState(name)) await rm(path, { recursive: true, force: true });
       else if (OLD_SOURCE_FOLDER.test(name)) await rename(path, `${path}-${timestampOf(now)}`);
     }
     await syncDirectory(this.root.path);
+    return names.some(name => isState(name) || OLD_SOURCE_FOLDER.test(name));
   }
 
   /** Where `adopt --overwrite` of 0.5.0 and earlier saved the destination's data. Only the operator deletes it. */

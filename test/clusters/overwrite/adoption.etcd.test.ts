@@ -54,7 +54,9 @@ describe('the guard before a fence', () => {
     await pair.expectRefusal(await pair.createInstance(), NAMED, 'run');
     await expect(adopt()).rejects.toThrow(NAMED);
 
-    expect((await adopt({ force: true })).warnings.join()).toContain(NAMED);
+    expect(await adopt({ force: true })).toMatchObject({
+      warnings: expect.arrayContaining([expect.stringContaining(NAMED)]),
+    });
     await replicate();
     await confirmPrimary('a');
   });

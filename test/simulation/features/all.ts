@@ -35,6 +35,7 @@ import './preflight.ts';
 import './present-data.ts';
 import './primary-record.ts';
 import './rehearsals.ts';
+import './repetitions.ts';
 import './replica-failbacks.ts';
 import './replica-members.ts';
 import './replica-promotions.ts';

@@ -1,5 +1,5 @@
-import { NEWEST_MINOR_VERSION } from '../../model/versions.ts';
 import { APPLIES } from '../../model/configuration.ts';
+import { NEWEST_MINOR_VERSION } from '../../model/versions.ts';
 import { CHOOSE_DATA, COMPARE_DATA } from './common-advice.ts';
 import type { ErrorSection } from './description.ts';
 
@@ -219,7 +219,7 @@ export const REPLICA_ERRORS = {
     what: 'The ports for a switchover are too few, or unusable. Replication and `promote` do not need them.',
     why: 'A switchover adds virtual members to the primary: one more than it has voting members, each with a port of etcd-syncer that the primary can reach.',
     action:
-      'If you want to use `etcd-syncer switchover`, widen or move --virtual-member-ports, or correct the --switchover-* URLs that override it, and restart etcd-syncer. Otherwise, do nothing.',
+      'If you want to switch over, widen or move --virtual-member-ports, or correct the --switchover-* URLs that override it, and restart etcd-syncer. Otherwise, do nothing.',
     effect: 'reported',
     appliesTo: ['replica'],
   },
@@ -244,7 +244,7 @@ export const REPLICA_ERRORS = {
     what: 'A switchover did not end with the roles swapped. Usually it was rolled back: both clusters have their previous roles, and no write was lost. If a cluster was promoted, forced, restored or erased meanwhile, it may have stopped without a rollback, and a cluster may have no leader.',
     why: "A member failed or was too slow, the primary's members could not connect to --virtual-member-ports, etcd-syncer was restarted, or an operator aborted it. It also stops if finishing would create a second primary. The message says which.",
     action:
-      'If the message names a next step, follow it, and do not repeat the switchover. Otherwise it was rolled back, and replication continues: fix the cause, and run `etcd-syncer switchover` again.',
+      'If the message names a next step, follow it, and do not repeat the switchover. Otherwise it was rolled back, and replication continues: fix the cause, and repeat the command.',
     effect: 'reported',
     exception:
       'if finishing an interrupted switchover could create a second primary, `run` exits with code 3',

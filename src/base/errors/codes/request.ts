@@ -84,14 +84,6 @@ export const REQUEST_ERRORS = {
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
-  AUTH_NOT_HELD: {
-    what: '`auth settle` found no unapplied change for that user or role.',
-    why: 'The name is misspelled, the change is already resolved, or --data-dir is not the directory that `run` uses.',
-    action:
-      'Run `etcd-syncer auth held` with the same --data-dir as `run`. If it lists the change, repeat `auth settle` with the subject exactly as listed. If it does not, no action is needed.',
-    effect: 'stops',
-    appliesTo: APPLIES.etcdMirror,
-  },
   SAME_CLUSTER: {
     what: 'The source and the destination are the same cluster, or cannot be told apart.',
     why: '--source-endpoints and --dest-endpoints reach the same members, or two separate clusters have the same cluster ID because they were created with the same peer URLs and --initial-cluster-token.',

@@ -27,8 +27,13 @@ export function hasOutcome({ step }: FailbackStatus): boolean {
   return step === 'completed' || step === 'rolled-back';
 }
 
-/** True if the process has completed a failback, and no promotion or switchover has followed. */
-export function hasFailedBack({ switchover, phase, source }: Status): boolean {
+/** True if a failback is complete, and no promotion or switchover has followed. */
+export function hasFailedBack({ switchover, phase, source, primary_record }: Status): boolean {
+  // A restart forgets the failback. But only a failback makes a promoted cluster the source.
+  const isPromotedSource =
+    primary_record?.cause === 'promotion' && primary_record.cluster_id === source.cluster_id;
+  if (switchover?.failback === undefined && switchover?.count)
+    return isPromotedSource && phase === 'replicating';
   const { step, to } = switchover?.failback ?? {};
   const isPromoted = phase === 'promoting' || phase === 'promoted';
   return step === 'completed' && !isPromoted && (source.cluster_id ?? to) === to;

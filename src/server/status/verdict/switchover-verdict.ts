@@ -60,7 +60,7 @@ export function recentRollback(
   nowMs: number,
 ): { readonly text: string; readonly action: string } | undefined {
   if (switchover?.attempt?.step !== 'rolled-back') return undefined;
-  const { from, started_at, seconds = 0, error } = switchover.attempt;
+  const { from, to, started_at, seconds = 0, error } = switchover.attempt;
   const isOvertaken = [switchover.failback, undo].some(
     each => each && each.started_at > started_at,
   );
@@ -69,6 +69,6 @@ export function recentRollback(
   if (nowMs > Date.parse(started_at) + seconds * 1_000 + ROLLBACK_SHOWN_MS) return undefined;
   return {
     text: error?.message ?? 'the switchover was rolled back',
-    action: 'Fix the cause, and run `etcd-syncer switchover` again.',
+    action: `Fix the cause, and run \`etcd-syncer switchover --to=${to}\` again.`,
   };
 }

@@ -1,0 +1,154 @@
+import assert from 'node:assert/strict';
+import { type Action, inTurn } from '../world/actions.ts';
+import { feature, MODES } from './feature.ts';
+import { quiet } from './steps/clients.ts';
+import { idOf } from './steps/clusters.ts';
+import {
+  ADOPT,
+  begin,
+  END_REHEARSAL,
+  fails,
+  json,
+  type Line,
+  REHEARSE,
+  succeeds,
+} from './steps/commands.ts';
+import { BACKUP, saveBackup } from './steps/files.ts';
+import { wait } from './steps/flow.ts';
+import { has, put } from './steps/keys.ts';
+import { machineOf, restart, restartWith, serviceOf, whileStopped } from './steps/machines.ts';
+import { freeze, thaw } from './steps/power.ts';
+import { quietly, untilPrimary, untilRecorded, untilSwitchable } from './steps/reversals.ts';
+import { instancesOf, untilPromoted, untilReplicating, untilStatus } from './steps/status.ts';
+
+/* Commands that are run twice, as by a script that retries. */
+
+const changes =
+  (line: Line, expected = true): Action =>
+  async stage =>
+    assert.equal((await json(serviceOf(stage), line)).changed, expected, String(line));
+const changesNothing = (line: Line): Action =>
+  inTurn(changes(line, false), succeeds(line, /Nothing was (changed|written)/));
+const changesOnce = (line: Line): Action => inTurn(changes(line), changesNothing(line));
+
+const to = (goal: string): string => `switchover --to=${goal} --yes`;
+
+feature(
+  'repeated-switchover',
+  'simultaneous and repeated commands with --to swap the roles once',
+  ['replica', 'replica-ha'],
+  [
+    quiet,
+    untilSwitchable,
+    changesNothing(to('source')),
+    fails(to('123'), 'CONFIG_INVALID', 'neither cluster'),
+    async stage => {
+      const [first, second] = stage.world.services.length > 1 ? await instancesOf(stage) : [];
+      const results = await Promise.all([
+        json(machineOf(stage, first), to('destination')),
+        json(machineOf(stage, second), to('<b>')),
+      ]);
+      assert(results.some(({ changed }) => changed));
+      for (const result of results) assert.equal(result.to, idOf(stage, 'b'));
+    },
+    changesNothing(to('destination')),
+    changesNothing(to('<b>')),
+    untilSwitchable,
+    changesOnce(to('source')),
+    untilStatus(({ switchover }) => switchover?.count === 2),
+    untilPrimary('a'),
+  ],
+);
+feature(
+  'opposite-switchover',
+  'a switchover away from the named cluster is not followed, and an abort can be repeated',
+  ['replica'],
+  [
+    quiet,
+    untilSwitchable,
+    begin(to('destination')),
+    untilRecorded('adopting'),
+    freeze('b'),
+    fails(to('source'), 'SWITCHOVER_UNDER_WAY'),
+    fails(to('<a>'), 'SWITCHOVER_UNDER_WAY'),
+    begin('switchover --abort'),
+    untilRecorded('rolling-back'),
+    thaw('b'),
+    untilStatus(({ switchover }) => switchover?.attempt?.step === 'rolled-back'),
+    changesNothing('switchover --abort'),
+    fails('switchover --force --yes', 'SWITCHOVER_REFUSED'),
+    untilPrimary('a'),
+  ],
+);
+feature('repeated-rehearsal', 'a rehearsal begins and ends once', MODES, [
+  quiet,
+  changes('rehearse --dry-run', false),
+  changesOnce(REHEARSE),
+  changesOnce(END_REHEARSAL),
+  changesOnce('rehearse --confirm-cleanup --yes'),
+]);
+feature(
+  'repeated-failback',
+  'a promotion and a failback can be repeated, also after a restart',
+  MODES,
+  [
+    quiet,
+    quietly('promote'),
+    changesNothing('promote'),
+    restart('s0'),
+    untilPromoted,
+    changesNothing('promote'),
+    async stage => {
+      if (stage.world.setup.mode !== 'replica') return;
+      await changesNothing(to('destination'))(stage);
+      await fails(to('source'), 'SWITCHOVER_REFUSED', 'failback')(stage);
+    },
+    changesOnce('fence --stop-writes'),
+    changesOnce('failback --yes'),
+    restart('s0'),
+    untilReplicating,
+    changesNothing('failback --yes'),
+  ],
+);
+feature('repeated-upkeep', 'the commands for a stopped service can be repeated', MODES, [
+  quiet,
+  changesOnce('log-level debug'),
+  whileStopped(async stage => {
+    const isReplica = stage.world.setup.mode === 'replica';
+    await (isReplica ? changesOnce(ADOPT) : changesOnce('leave'))(stage);
+    if (!isReplica) await changesOnce('reset --yes')(stage);
+  }),
+]);
+feature(
+  'repeated-bootstrap',
+  'a second bootstrap writes nothing',
+  ['mirror'],
+  [
+    quiet,
+    whileStopped(
+      put('primary', '/first'),
+      changesOnce('bootstrap --from-source'),
+      put('primary', '/second'),
+      saveBackup,
+      changesOnce(`bootstrap --snapshot=${BACKUP}`),
+    ),
+  ],
+);
+feature(
+  'repeated-undo',
+  'a retry whose period has moved on does not take the undo back',
+  ['mirror'],
+  [
+    quiet,
+    restartWith('history-retention', '1h'),
+    untilStatus(({ history }) => history?.windows.length === 1),
+    put('primary', '/k', 'good'),
+    wait(40),
+    put('primary', '/k', 'bad'),
+    wait(20),
+    changesOnce('undo --since=30s --key=/k --apply'),
+    wait(15),
+    fails('undo --since=30s --key=/k --apply', 'CONFIG_INVALID', 'the last undo', '--revisions'),
+    has('primary', '/k', { '': 'good' }),
+  ],
+);
