@@ -1,9 +1,9 @@
 // @module-tag ci
 
-import { appendFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { appendFileSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { freePortRange } from '../kit/ports.ts';
+import { freePort, freePortRange } from '../kit/ports.ts';
 import { enableAuth, PASSWORD, PKI, setUp } from './site.ts';
 
 type Site = Awaited<ReturnType<typeof setUp>>;
@@ -83,16 +83,17 @@ test('a run that was not ready is checked again and completed, until its service
   const port = await freePortRange(13);
   const flags = [
     ...site.endpoints,
+    '--source=raft',
     '--mode=replica',
     `--listen-peer-urls=http://127.0.0.1:${port}`,
   ];
   await site.source.etcdctl(['put', 'a', '1']);
   const kit = join(site.dir, 'etcd-syncer.emergency-kit');
-  const dataDir = join(site.dir, 'etcd-syncer.data');
-  writeFileSync(dataDir, 'in the way');
+  const otherUrl = `--peer-urls=http://127.0.0.1:${await freePort()}`;
+  const added = await site.source.etcdctl(['member', 'add', 'other', '--learner', otherUrl]);
   expect(await initJson(site, flags)).toMatchObject({ exit: 3, changed: true, ready: false });
   expect(await initJson(site, flags)).toMatchObject({ exit: 3, changed: false, ready: false });
-  rmSync(dataDir);
+  await site.source.etcdctl(['member', 'remove', /Member +(\w+)/.exec(added)?.[1] ?? '']);
   const before = stampsIn(site.dir, ['etcd-syncer.yaml', 'etcd-syncer.gateway.yaml']);
   rmSync(kit, { recursive: true });
   const files = [join(kit, 'config.yaml')];

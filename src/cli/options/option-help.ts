@@ -22,7 +22,7 @@ const CLUSTER_FLAGS = 'from-cluster endpoints cacert cert source-pki source-user
  * its own flags.
  */
 export const COMMON_FLAGS: Readonly<Record<string, string>> = {
-  init: 'source-endpoints dest-endpoints archive out source-pki dest-pki issue-certificates renew source-user source-password-file mode',
+  init: 'source-endpoints dest-endpoints archive out source-pki dest-pki issue-certificates renew source-user source-password-file mode dry-run json',
   run: 'source source-endpoints join listen-peer-urls initial-advertise-peer-urls dest-endpoints mode prefix history-retention archive archive-recipient ha http-listen',
   gateway: 'source-endpoints dest-endpoints listen-addr metrics-addr max-connections',
   preflight: 'source source-endpoints dest-endpoints mode standby-only json',

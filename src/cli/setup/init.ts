@@ -36,16 +36,11 @@ Examples:
     --dest-endpoints=https://10.1.0.1:2379 --dest-pki=standby/etcd --issue-certificates
   etcd-syncer init --source=zookeeper --source-endpoints=zk1:2888,zk2:2888,zk3:2888 \\
     --source-client-endpoints=zk1:2181 --prefix=/dubbo --dest-endpoints=http://10.1.0.1:2379
-  etcd-syncer init --renew --config=etcd-syncer.yaml --source-pki=primary/etcd --dest-pki=standby/etcd
 
-Run it on etcd-syncer's host. It changes neither cluster, and overwrites no file of yours. It chooses
---source, --mode and the options of a promotion, unless they are given. Any option of \`run\` is
-copied to the file, and so are the ETCDCTL_* variables. A standby also gets a gateway's files and an
-emergency kit. An archive gets a test of its store and, without --archive-recipient, a key pair.
-
-Repeating the command changes nothing. If it differs from the file, init shows how, and writes nothing.
-With --json, it asks no questions.
-
+Run it on etcd-syncer's host. It changes neither cluster, and chooses the options that are not given.
+Any option of \`run\` is copied to the file, and so are the ETCDCTL_* variables. A standby also gets a
+gateway's files and an emergency kit, and an archive without --archive-recipient gets a key pair.
+A repetition changes nothing, and shows how it differs from the file. With --json, init asks nothing.
 Exit code 0: ready to run; 2: a flag is missing, wrong, or differs from the file; 3: not ready.`;
 
 interface OwnFlags {
