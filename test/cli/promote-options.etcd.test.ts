@@ -70,7 +70,7 @@ dest-fence-command: ${write('b', `#!/bin/sh\nprintf b >> ${log}`)}
 
 test('every way to a running service uses the stored options, and none skips the fence', async () => {
   const { dir, file, url, status, exec, fenced } = await setUp('mirror');
-  expect((await status()).overview?.failover.detail).toContain('use --bump-revision=7 --fence');
+  expect((await status()).overview?.failover.detail).toContain('set: --bump-revision=7 --fence');
 
   const post = async (body: object): Promise<string> => {
     const headers = { authorization: `Bearer ${TOKEN}`, 'content-type': 'application/json' };
