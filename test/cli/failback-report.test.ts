@@ -47,10 +47,11 @@ test.each([
 test('with --yes, a ready plan is reduced to its warnings', () => {
   const plan = { ...PLAN, revision: 4, warnings: ['a user differs'] };
   const watched = { state: 'writable', last_client_write_at: new Date().toISOString() } as const;
-  const full = printed(planText(plan, watched));
+  const full = printed(planText(plan, watched, { dryRun: true }));
   const warnings = full.split('\n').filter(line => /^(Warning|Keep clients)/.test(line));
   expect(warnings).toHaveLength(4);
   expect(printed(planText(plan, watched, { yes: true }))).toBe(`${warnings.join('\n')}\n`);
+  expect(printed(planText(plan, watched))).toContain(warnings.join('\n'));
   expect(printed(planText(plan, watched, { yes: true, dryRun: true }))).toBe(full);
   expect(printed(planText({ ...plan, blockers: ['down'] }, watched, { yes: true }))).toMatch(
     /^Old primary.*Not ready:\n {2}- down/s,

@@ -83,6 +83,8 @@ test('--deletes does not bring a namespace back as terminating', async () => {
   await write(cluster, 'put', key, '{"metadata":{"deletionTimestamp":"2026-03-01T14:05:00Z"}}');
   await write(cluster, 'del', key);
   const selection = ['--namespace=shop', '--deletes'];
+  const listed = await run('history', '--from-cluster', ...flagsOf(cluster), '--deletes');
+  expect(listed.stderr).toContain('only its audit log knows their authors');
   await succeed('undo', '--from-cluster', ...flagsOf(cluster), ...selection, '--apply');
   expect(await readContents(cluster.endpoints)).toEqual(good);
 });

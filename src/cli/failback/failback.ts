@@ -72,7 +72,7 @@ type FailbackFlags = Record<string, unknown> & {
 export function failbackCommand(parent: Command): void {
   const definition = addVerbose(
     addOptions(parent.command('failback'), 'run'),
-    "the virtual members' URLs, the saved snapshot and --initial-cluster",
+    'the whole plan, each step, the saved snapshot and --initial-cluster',
   )
     .description('after a promotion, save the old primary and make it the standby')
     .option('--dry-run', 'check both clusters and print the plan, without changing anything')

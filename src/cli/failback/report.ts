@@ -34,29 +34,47 @@ export interface FailbackResult {
   readonly next_steps?: readonly string[];
 }
 
+const CHECK = 'Once the standby has caught up, run `etcd-syncer check`.';
 const MOVE_BACK =
   'To move the primary back, stop its clients and run `etcd-syncer promote`. Another `etcd-syncer failback` then restores the original direction.';
 const STAYS_WRITABLE =
-  'Keep clients away from the old primary: in mirror mode, it continues to accept writes.';
+  'Keep clients away from the old primary: as a mirror, it still accepts writes.';
 const ALREADY_PREPARED = 'An earlier failback has already saved and prepared the old primary.';
 const NO_LEADER = `A watch that requires a leader, as etcdctl's does, may have ended with "no leader".`;
 const MOVES_NO_CLIENTS = 'It does not move clients back: the promoted cluster remains the primary.';
+const BRIEF_INTENT = 'A failback saves and overwrites the old primary, and moves no clients back.';
+const STOP_CLIENTS =
+  "Stop the old primary's clients: their revisions, leases and locks become stale.";
 
 type Confirmation = { readonly yes?: boolean; readonly dryRun?: boolean };
 
-/** With --yes, the operator has no decision to make, and needs only the warnings of a ready plan. */
-function isDecided({ blockers }: Plan, { yes, dryRun }: Confirmation): boolean {
-  return yes === true && dryRun !== true && blockers.length === 0;
+/** A failback that goes ahead shares one screen with its result. */
+function isBrief({ blockers }: Plan, { yes, dryRun }: Confirmation): boolean {
+  return dryRun !== true && blockers.length === 0 && (yes === true || !isVerbose());
+}
+
+/** With --yes, the operator has no decision to make, and needs only the warnings. */
+function briefText(plan: Plan, watched: OldSourceStatus | undefined, flags: Confirmation): Text {
+  const { urgent, before, isPrepared } = intentOf(plan);
+  // The result names `lift` among its next steps.
+  const warnings = warningLines(plan, isPrepared ? undefined : watched).filter(
+    line => isVerbose() || !line.includes('DEST_REVISION_LOW'),
+  );
+  const intent = isPrepared ? [] : [...lateWriteLines(plan, watched, ''), BRIEF_INTENT, ...before];
+  const decision = flags.yes ? [] : [...clusterLines(plan), ...intent];
+  return printableLines([...decision, ...urgent, ...warnings]);
 }
 
 export function planText(plan: Plan, watched?: OldSourceStatus, flags: Confirmation = {}): Text {
-  const { actions, notes, urgent, isPrepared } = intentOf(plan);
+  if (isBrief(plan, flags)) return briefText(plan, watched, flags);
+  const { actions, notes, isPrepared } = intentOf(plan);
   const unsaved = isPrepared ? undefined : watched;
-  if (isDecided(plan, flags)) return printableLines([...urgent, ...warningLines(plan, unsaved)]);
   const overwrite = 'Overwrite it, and make it the standby of the promoted cluster.';
   const intent = ['A failback will:', ...numbered([...actions, overwrite]), MOVES_NO_CLIENTS];
   return printableLines([
     ...clusterLines(plan),
+    `Last common revision: ${plan.common_revision ?? 'unknown'}`,
+    ...('promoted_at' in plan && plan.promoted_at ? [`Promoted at: ${plan.promoted_at}`] : []),
     // Nothing is watched before a promotion, which a blocked plan may lack.
     ...(isPrepared || (!watched && plan.blockers.length > 0) ? [] : lateWriteLines(plan, watched)),
     ...verdictLines(plan, unsaved, [...(isPrepared ? [] : intent), ...notes]),
@@ -67,6 +85,8 @@ interface Intent {
   /** What precedes the overwrite. */
   readonly actions: readonly string[];
   readonly notes: readonly string[];
+  /** The notes on which the operator must act before confirming. */
+  readonly before: readonly string[];
   /** The notes that are printed even with --yes. */
   readonly urgent: readonly string[];
   readonly isPrepared?: boolean;
@@ -81,7 +101,7 @@ function intentOf(plan: Plan): Intent {
       "Save the old primary's snapshot and later changes in the data directory.",
       ...plan.stale_learners.map(id => `Remove etcd-syncer's learner ${id} from it.`),
     ];
-    return { actions, notes, urgent: notes, isPrepared };
+    return { actions, notes, before: [], urgent: notes, isPrepared };
   }
   const forwarding = describeForwarding(plan);
   return {
@@ -89,10 +109,8 @@ function intentOf(plan: Plan): Intent {
       `Fence the old primary${isVerbose() ? `, with virtual members at ${plan.old_source.virtual_peer_urls.join(', ')}` : ''}.`,
       'Save its snapshot and its later changes in the data directory.',
     ],
-    notes: [
-      'Stop the clients that still use the old primary: their revisions, leases and locks become invalid.',
-      forwarding,
-    ],
+    notes: [STOP_CLIENTS, forwarding],
+    before: [STOP_CLIENTS],
     urgent: plan.forwards_writes === false ? [forwarding] : details(forwarding),
   };
 }
@@ -103,7 +121,7 @@ export function nextSteps(isReversed: boolean): readonly string[] {
     'Start etcd-syncer with its usual options. If it is running, it continues by itself.';
   return [
     ...(isReversed ? [] : [start]),
-    'Once the standby has caught up, run `etcd-syncer check`.',
+    CHECK,
     "If clients remember revisions, raise the standby's with `etcd-syncer lift`.",
     MOVE_BACK,
   ];
@@ -127,11 +145,13 @@ export function endText(
   const heading = reversed
     ? 'Clients stay at the promoted cluster. Next:'
     : `To make cluster ${from} the standby of cluster ${to}:`;
+  // The command has waited for a reversed standby to catch up.
+  const optional = isVerbose() ? [] : [MOVE_BACK, ...(reversed ? [CHECK] : [])];
   return printableLines([
     ...(reversed === false ? [] : [complete]),
     ...(saved ? savedLines(saved) : [describeAbsentSave(failback)]),
     ...(next_steps
-      ? [heading, ...numbered(next_steps.filter(step => step !== MOVE_BACK || isVerbose()))]
+      ? [heading, ...numbered(next_steps.filter(step => !optional.includes(step)))]
       : adviceLines(failback, initialCluster, standby)),
     ...details(KEEP_KIT),
   ]);
@@ -211,6 +231,7 @@ export function lastWriteLines(
 function lateWriteLines(
   { revision = 0, common_revision = revision }: Plan,
   watched: OldSourceStatus | undefined,
+  advice = ' If that number grows, a client still writes there or leases are expiring.',
 ): readonly string[] {
   // The service sees a write only some seconds later, and none from before the promotion.
   const undated = watched?.last_client_write_at === undefined ? revision - common_revision : 0;
@@ -218,7 +239,7 @@ function lateWriteLines(
     ...lastWriteLines(watched),
     ...(undated > 0
       ? [
-          `The old primary has ${formatCountOf(undated, 'revision')} of unknown time after the common one. If that number grows, a client still writes there or leases are expiring.`,
+          `The old primary has ${formatCountOf(undated, 'revision')} of unknown time after the common one.${advice}`,
         ]
       : []),
   ];
@@ -229,12 +250,10 @@ function numbered(steps: readonly string[]): readonly Line[] {
 }
 
 function clusterLines(plan: Plan): readonly string[] {
-  const { old_source: old, promoted, common_revision, revision } = plan;
+  const { old_source: old, promoted, revision } = plan;
   return [
     `Old primary: ${identifyCluster(old.cluster_id, old.client_urls)}, at revision ${revision ?? 'unknown'}`,
     `Promoted: ${identifyCluster(promoted.cluster_id, promoted.client_urls)}, at revision ${plan.promoted_revision ?? 'unknown'}`,
-    `Last common revision: ${common_revision ?? 'unknown'}`,
-    ...('promoted_at' in plan && plan.promoted_at ? [`Promoted at: ${plan.promoted_at}`] : []),
   ];
 }
 
@@ -279,7 +298,7 @@ function savedLines(saved: SavedData): readonly string[] {
 }
 
 export function advisePutBack(folder: string): string {
-  return `To put the saved writes back, run \`etcd-syncer undo --saved=${shellQuote(folder)}\`, which prints a plan first.`;
+  return `To plan putting the saved writes back, run \`etcd-syncer undo --saved=${shellQuote(folder)}\`.`;
 }
 
 function bothWroteLines({ written_by_both: both, changes }: SavedData): readonly string[] {

@@ -101,7 +101,7 @@ interface PromoteFlags extends StandbyOnlyFlags, UndoFlags {
 export function promoteCommand(parent: Command): void {
   const command = addVerbose(
     addOptions(parent.command('promote'), 'promote'),
-    "the learner's removal, why clients need a restart, and advice on locks and proxies",
+    "each step, the learner's removal, why clients need a restart, and advice on locks and proxies",
   )
     .description('make the standby the primary and end replication, or take that back')
     .option(

@@ -19,7 +19,7 @@ Exit code 0: started or ended, or ready in a dry run; 3: failed or not ready, wi
 export function rehearseCommand(parent: Command): void {
   const command = addVerbose(
     addOptions(parent.command('rehearse'), 'promote'),
-    'advice on locks and watches',
+    'each step, and advice on locks and watches',
   )
     .description('test a failover while the primary keeps its clients, or end that test')
     .addOption(

@@ -108,10 +108,10 @@ export function endText(end: SwitchoverEnd): Text {
 
 /** With its original list, a member that loses its disk would start a second primary. */
 export function initialClusterAdvice(list: string | undefined): readonly string[] {
-  const advice = "Update --initial-cluster at the standby's members, in case one loses its disk.";
+  const advice = "Update the standby's --initial-cluster, in case a member loses its disk.";
   return isVerbose() && list !== undefined
     ? [`${advice} No restart is needed:`, `  --initial-cluster=${list}`]
-    : [`${advice} \`etcd-syncer status --verbose\` prints it.`];
+    : [`${advice} See \`etcd-syncer status --verbose\`.`];
 }
 
 function restartLines(restarts: readonly Restart[] = []): readonly Line[] {

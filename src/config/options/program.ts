@@ -34,7 +34,7 @@ export const PROGRAM_OPTIONS = {
     default: '0',
     placeholder: '<duration>',
     plausibleSeconds: { min: Number.POSITIVE_INFINITY, unit: 'h' },
-    help: "keep the primary's writes for this long, for `history`, `undo` and `restore`: 0 keeps none, and `init` normally writes 24h; uses up to --log-max-size and four snapshots in addition to the log",
+    help: 'how long to keep writes for `history`, `undo` and `restore`: 0 keeps none, and `init` normally sets 24h; uses up to --log-max-size and four snapshots in addition to the log',
     commands: COMMANDS_USING.replication,
     appliesTo: APPLIES.etcdSource,
     refusedIn: { zookeeper: 'a history can only be recorded from etcd' },

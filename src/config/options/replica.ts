@@ -15,7 +15,7 @@ export const REPLICA_OPTIONS = {
     schema: word('mirror', 'replica'),
     default: 'mirror',
     placeholder: '<mode>',
-    help: 'mirror writes to any cluster through its client API; replica acts as the raft leader of a new, empty cluster, which then has the same revisions as the primary. `init` chooses one and writes it. Without `init`, set replica to follow the guides',
+    help: "mirror writes to any cluster as a client; replica, which the guides assume, leads a new, empty cluster, which then has the primary's revisions",
     commands: COMMANDS_USING.destinationClient,
     appliesTo: APPLIES.pair,
     refusedIn: { archive: NO_STANDBY, 'archive-watch': NO_STANDBY },

@@ -19,7 +19,7 @@ export const SOURCE_OPTIONS = {
       .pipe(word('raft', 'watch', 'zookeeper')),
     default: 'raft',
     placeholder: '<kind>',
-    help: 'how to read the primary, not its address: raft joins it as a learner, watch uses only its client URLs, zookeeper replicates a ZooKeeper ensemble',
+    help: 'kind of source, not an address: raft joins it as a learner, watch uses only its client URLs, zookeeper reads an ensemble',
     commands: COMMANDS_USING.source,
     appliesTo: APPLIES.always,
   },

@@ -28,7 +28,7 @@ const UNCHECKED = "the old primary's client ports can be checked only once it ha
 const ERASES_V2_KEYS = `the old primary has keys in the v2 API, which were not replicated and will be erased. They are saved in ${V2_KEYS_FILE}, except for hidden keys, whose names begin with "_"`;
 
 const CORRECTS_WATCHERS =
-  'keys that changed only at the old primary may get a new revision at the promoted cluster, with the value that they have there, so that watches can continue';
+  'to correct watchers, keys that changed only at the old primary may be rewritten at the promoted cluster, which keeps its own values';
 
 interface CheckOptions {
   readonly plan: SwitchoverPlan;

@@ -100,7 +100,7 @@ test.concurrent('saves the writes that only A has, and allows a switchover back'
 
   const unconfirmed = await command(pair, 'failback');
   expect(unconfirmed.output).toMatch(
-    /Promoted: .*at revision \d+\nLast common revision: 3\n.*Ready\..*add --yes/s,
+    /Promoted: .*at revision \d+\n.*saves and overwrites the old primary.*add --yes/s,
   );
   const saved = await failBack(pair);
   expect(changesOf(saved)).toEqual([
