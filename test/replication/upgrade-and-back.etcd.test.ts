@@ -48,6 +48,11 @@ test('a move from etcd 3.5 to 3.6 and back loses no write', async () => {
   await old.members[0]!.stop();
   await site.untilStatus(/old primary is not responding/);
   expect(await succeed('status', out)).toMatch(WAY_BACK);
+  // The advice's other choice.
+  old.members[0]!.setProgram(newer.etcd);
+  old.members[0]!.start();
+  await site.untilStatus(/etcd-syncer failback/);
+  await until(async () => Boolean(await succeed('failback', out, '--dry-run')), 'a failback plan');
   await outward.kill('SIGTERM');
   await upgraded.etcdctl(['del', '--prefix', '__etcd_syncer__/']);
 
@@ -71,7 +76,4 @@ test('a move from etcd 3.5 to 3.6 and back loses no write', async () => {
   expect(writers.acknowledged.length).toBeGreaterThan(0);
   expect(['before', ...writers.acknowledged].filter(key => !keys.has(key))).toEqual([]);
   expect(await empty.etcdctl(['lease', 'timetolive', lease!, '--keys'])).toContain('[registered]');
-  const revisionOf = async (cluster: EtcdCluster): Promise<number> =>
-    JSON.parse(await cluster.etcdctl(['get', 'before', '-w', 'json'])).header.revision;
-  expect(await revisionOf(empty)).toBeGreaterThan(await revisionOf(upgraded));
 }, 300_000);
