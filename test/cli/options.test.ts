@@ -85,8 +85,8 @@ test.each([[['--help-all']], [['--source=watch', '--help-all']]])(
 test('a command ignores the flags of other commands with a warning, and omits them from its help', async () => {
   const action = vi.fn();
   const add = (parent: Command) => addOptions(parent.command('check'), 'check').action(action);
-  const { stderr } = await execute(add, 'check', '--join', '--name=x', '--mode=replica');
-  expect(stderr).toBe('warning: this command ignores --join, --name\n');
+  const { stderr } = await execute(add, 'check', '--join', '--ha', '--mode=replica');
+  expect(stderr).toBe('warning: this command ignores --join, --ha\n');
   expect(action.mock.lastCall?.[0]).toEqual({ mode: 'replica' });
   expect(flagsIn((await execute(add, 'check', '--help-all')).stdout)).not.toContain('join');
 });
