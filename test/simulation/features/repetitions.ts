@@ -97,9 +97,9 @@ feature(
     changesNothing('promote'),
     restart('s0'),
     untilPromoted,
-    changesNothing('promote'),
     async stage => {
-      if (stage.world.setup.mode !== 'replica') return;
+      if (stage.world.setup.mode !== 'replica') return await changesNothing('promote')(stage);
+      await fails('promote', 'STANDBY_REMOVED')(stage);
       await changesNothing(to('destination'))(stage);
       await fails(to('source'), 'SWITCHOVER_REFUSED', 'failback')(stage);
     },
