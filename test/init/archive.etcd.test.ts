@@ -39,7 +39,7 @@ test.each(
   expect(await site.exec(printedCommand(output, 'check'))).toMatchObject({ code: 0 });
 
   const before = readdirSync(site.dir);
-  const again = ['init', '--archive=store', '--out=second.yaml'];
+  const again = ['init', '--archive=store', '--out=again/second.yaml'];
   expect(await site.exec([...again, `--source-endpoints=${site.source.endpoints}`])).toEqual({
     code: 2,
     output: expect.stringContaining('already has a key'),

@@ -48,7 +48,7 @@ async function setUp() {
 test('an earlier file is used if it fits, and is never replaced', async () => {
   const { file, write, written } = await setUp();
   await write('replica');
-  expect(await write('replica')).toMatch(/^Start a gateway .*gateway\.files\.$/);
+  expect(await write('replica')).toContain(`etcd-syncer gateway --config=${file}`);
   expect(await write('mirror')).toContain(`Check ${file}`);
   expect(written().mode).toBe('replica');
 

@@ -30,7 +30,7 @@ const certificateAt = (path = ''): X509Certificate => new X509Certificate(readFi
 
 /** Starts the service and the printed gateway, and waits until that reads both clusters. */
 async function expectWorkingGateway(site: Site, output: string): Promise<void> {
-  const [, command = ''] = /^ +etcd-syncer (gateway .*)/m.exec(output) ?? [];
+  const [, command = ''] = /`etcd-syncer (gateway .*)`/.exec(output) ?? [];
   expect(command, output).not.toBe('');
   // Replica mode does not pair two empty clusters.
   await site.source.etcdctl(['put', '/shop/a', 'value']);

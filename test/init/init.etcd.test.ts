@@ -89,7 +89,7 @@ describe.each(
       expect(statSync(String(site.written()['source-password-file'])).mode & 0o777).toBe(0o600);
       site.dest.ctlFlags = [...site.dest.ctlFlags, '--user=root', `--password=${PASSWORD}`];
       await createGatewayLogin(result.output);
-      const [, command = ''] = /^ +etcd-syncer (gateway .*)/m.exec(result.output) ?? [];
+      const [, command = ''] = /`etcd-syncer (gateway .*)`/.exec(result.output) ?? [];
       const metrics = `127.0.0.1:${await freePort()}`;
       const ports = [`--listen-addr=127.0.0.1:${await freePort()}`, `--metrics-addr=${metrics}`];
       await using _gateway = site.start([...command.split(' '), ...ports]);

@@ -26,20 +26,19 @@ export function gatewaySteps(gateway: GatewaySetup, config: Config): Step[] {
     ];
   const { file, fileList, listenAddr } = gateway;
   const unit = installedUnitOf(config.config, 'etcd-syncer-gateway');
-  const commands = unit
+  const start = unit
     ? [
-        `  tar -cPT ${shellQuote(fileList)} | ssh HOST tar -xP`,
-        `  ssh HOST systemctl enable --now ${unit}`,
+        `Start a gateway at ${listenAddr}, with the files listed in ${fileList}.`,
+        ...details(
+          `  tar -cPT ${shellQuote(fileList)} | ssh HOST tar -xP`,
+          `  ssh HOST systemctl enable --now ${unit}`,
+        ),
       ]
-    : [stepCommand('gateway', file)];
-  return [
-    ...certificateSteps(gateway, config),
-    ...loginSteps(gateway, config),
-    [
-      `Start a gateway at ${listenAddr}, with the files listed in ${fileList}.`,
-      ...details(...commands),
-    ],
-  ];
+    : [
+        `Start a gateway at ${listenAddr} with \`${stepCommand('gateway', file).trim()}\`.`,
+        ...details(`On another host, it needs the files listed in ${fileList}.`),
+      ];
+  return [...certificateSteps(gateway, config), ...loginSteps(gateway, config), start];
 }
 
 function certificateSteps(

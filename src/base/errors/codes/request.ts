@@ -103,7 +103,7 @@ export const REQUEST_ERRORS = {
     what: 'The command could not reach a running etcd-syncer.',
     why: 'etcd-syncer is not running, or the command looked for it at the wrong data directory or HTTP address.',
     action:
-      "Run `systemctl status etcd-syncer`, or check the pod. If the service is down, read the last error in its log and start it. If it is running on this host, repeat the command as root or the service's user, with the service's --config or --data-dir. If it is on another host, pass --http-url with the address from its --http-listen.",
+      "Run `systemctl status 'etcd-syncer*'`, or check the pod. If the service is down, read the last error in its log and start it. If it is running on this host, repeat the command as root or the service's user, with the service's --config or --data-dir. If it is on another host, pass --http-url with the address from its --http-listen.",
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
