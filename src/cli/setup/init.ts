@@ -32,8 +32,7 @@ const EXAMPLES = `
 Examples:
   etcd-syncer init --source-endpoints=http://10.0.0.1:2379 --dest-endpoints=http://10.1.0.1:2379
   etcd-syncer init --source-endpoints=http://10.0.0.1:2379 --archive=s3://backups/prod
-  etcd-syncer init --source-endpoints=https://10.0.0.1:2379 --source-pki=primary/etcd \\
-    --dest-endpoints=https://10.1.0.1:2379 --dest-pki=standby/etcd --issue-certificates
+  etcd-syncer init --source-endpoints=a:2379 --source-pki=ca/a --dest-endpoints=b:2379 --dest-pki=ca/b
   etcd-syncer init --source=zookeeper --source-endpoints=zk1:2888,zk2:2888,zk3:2888 \\
     --source-client-endpoints=zk1:2181 --prefix=/dubbo --dest-endpoints=http://10.1.0.1:2379
 
