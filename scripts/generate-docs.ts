@@ -114,7 +114,7 @@ function metrics(): string {
     const where = describeConfigurations(metric.appliesTo);
     return `| \`${name}\` | ${metric.kind} | ${metric.labels.join(', ')} | ${where} | ${metric.help} |`;
   });
-  return `# Metrics\n\nGenerated from \`src/base/metric-names.ts\`. The process metrics of prom-client are exported too.\n\nA metric is exported only in the configurations that it applies to: mirror mode with the source \`raft\`, \`watch\` or \`zookeeper\`, \`replica\` mode, and an archive without a standby (\`archive\`, \`archive-watch\`). A [gateway](../../2-set-up/clients.md#the-gateway) exports only those marked \`gateway\`.\nPositions, revisions, lag and sizes have no series while they are unknown, as before the source is reached or on a passive instance.\n\n| Name | Kind | Labels | Applies to | Meaning |\n|---|---|---|---|---|\n${rows.join('\n')}\n`;
+  return `# Metrics\n\nGenerated from \`src/base/metric-names.ts\`. The process metrics of prom-client are exported too. With \`--name\`, every metric also has the label \`pair\`.\n\nA metric is exported only in the configurations that it applies to: mirror mode with the source \`raft\`, \`watch\` or \`zookeeper\`, \`replica\` mode, and an archive without a standby (\`archive\`, \`archive-watch\`). A [gateway](../../2-set-up/clients.md#the-gateway) exports only those marked \`gateway\`.\nPositions, revisions, lag and sizes have no series while they are unknown, as before the source is reached or on a passive instance.\n\n| Name | Kind | Labels | Applies to | Meaning |\n|---|---|---|---|---|\n${rows.join('\n')}\n`;
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {

@@ -43,6 +43,10 @@ export const METRICS = {
       '1 for the current phase. `stalled` means that the source is ahead and the destination makes no progress.',
       'phase',
     ),
+    etcd_syncer_primary_info: gauge(
+      'Always 1; the label names the primary as `status` does. Absent while that is unknown or changing.',
+      'primary',
+    ),
     etcd_syncer_source_connected: gauge(
       '1 while there is a connection to the source on which changes can arrive.',
     ),
@@ -81,6 +85,13 @@ export const METRICS = {
     ),
     etcd_syncer_lag_seconds: gauge(
       'Age of the oldest committed entry that is not yet confirmed; 0 if there is none, as with an idle source.',
+    ),
+    etcd_syncer_standby_age_seconds: gauge(
+      "Time since the standby was last known to have all of the primary's writes. Unlike the lag, it grows while the primary is unreachable.",
+    ),
+    etcd_syncer_can_fail_over: gauge(
+      '1 for the answer (yes, no or unknown) to whether `promote --accept-loss` would work now.',
+      'answer',
     ),
     etcd_syncer_last_confirmed_timestamp_seconds: gauge(
       'Unix time of the last confirmation from the destination. Alert on its age only in combination with the lag.',

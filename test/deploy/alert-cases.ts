@@ -21,6 +21,7 @@ function gatewaySeries(name: string, labels = 'instance="g"'): string {
 }
 
 const GATEWAY_UP = 'up{job="etcd-syncer-gateway",instance="g"}';
+const GATEWAY_START = 'process_start_time_seconds{job="etcd-syncer-gateway",instance="g"}';
 const GATEWAY_EXPIRY =
   'etcd_syncer_certificate_expiry_timestamp_seconds{job="etcd-syncer-gateway",instance="g",file="g.crt"}';
 
@@ -32,6 +33,7 @@ function restartsEvery(minutes: number): string {
 /** Three hours of healthy operation. The clock starts at 0. */
 export const HEALTHY: Series = {
   [GATEWAY_UP]: '1x180',
+  [GATEWAY_START]: '1x180',
   [GATEWAY_EXPIRY]: '17280000x180',
   [gatewaySeries('ready')]: '1x180',
   [gatewaySeries('problems')]: '0x180',
@@ -112,10 +114,11 @@ const OLD_SOURCE_WRITTEN: Series = {
 
 /** Situations that look like trouble but must not fire any alert. */
 export const QUIET: Readonly<Record<string, Series>> = {
-  'no gateway is used': { [GATEWAY_UP]: '_x180' },
+  'no gateway is used': { [GATEWAY_UP]: '_x180', [GATEWAY_START]: '_x180' },
   'a gateway is replaced': {
     [GATEWAY_UP]: '1x5 stale',
     'up{job="etcd-syncer-gateway",instance="h"}': '_x5 1x180',
+    'process_start_time_seconds{job="etcd-syncer-gateway",instance="h"}': '_x5 300x180',
   },
   'a standby in replica mode is receiving its first snapshot': {
     [series('etcd_syncer_lag_entries')]: '9x180',

@@ -32,13 +32,18 @@ interface Panel {
 export const ALERTS = 'deploy/helm/etcd-syncer/monitoring/alerts.yaml';
 
 export function readDashboard(): { readonly panels: readonly Panel[] } {
-  return JSON.parse(readText('deploy/helm/etcd-syncer/monitoring/dashboard.json'));
+  const { panels } = JSON.parse(readText('deploy/helm/etcd-syncer/monitoring/dashboard.json'));
+  // A row's heading has no queries.
+  return { panels: panels.map((panel: Partial<Panel>) => ({ targets: [], ...panel })) };
 }
 
 /** Substitutes Grafana's variables in a query. */
-export function expandVariables(expr: string): string {
+export function expandVariables(expr: string, pair = '()'): string {
   return expr
     .replaceAll('$__rate_interval', '30s')
+    .replaceAll('$__range', '3h')
+    .replaceAll('$namespace', '()')
+    .replaceAll('$pair', pair)
     .replaceAll('$instance', '.*')
     .replaceAll('$job', 'etcd-syncer');
 }

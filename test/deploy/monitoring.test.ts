@@ -81,6 +81,15 @@ describe('alert rules', () => {
     },
   );
 
+  test('each names its pair, and never matches or aggregates across pairs', () => {
+    for (const { alert, expr, annotations } of rules) {
+      expect(annotations.summary, alert).toContain('{{ or $labels.pair $labels.job }}: ');
+      // These two have to work with `up`, which may lack the label.
+      if (alert.endsWith('Down')) continue;
+      expect(expr, alert).not.toMatch(/\b(on|by) \((?!namespace, job, pair)/);
+    }
+  });
+
   test('names are unique for each job', () => {
     expect(new Set(rules.map(({ job, alert }) => `${job} ${alert}`)).size).toBe(rules.length);
   });
@@ -113,6 +122,15 @@ describe('dashboard', () => {
   );
 
   test.each(targets)('%s', (_, expr) => expectValidQuery(expr));
+
+  test('every panel below the table shows only the selected pair', () => {
+    for (const { expr } of dashboard.panels.slice(1).flatMap(({ targets }) => targets))
+      for (const { matchers } of parsePromql(expr).selectors)
+        expect(
+          matchers.map(({ label }) => label),
+          expr,
+        ).toEqual(expect.arrayContaining(['namespace', 'job', 'pair']));
+  });
 
   test('panels do not overlap', () => {
     const taken = new Set<string>();

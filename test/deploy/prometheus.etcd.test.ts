@@ -36,6 +36,8 @@ const UNEXPORTED_METRICS = Object.entries(METRICS).flatMap(([name, { appliesTo }
 );
 /** Queries that return data only when the process is down or the source is silent. */
 const OUTAGE_QUERY = /^(up|etcd_syncer_source_silent_seconds)\{.*\} (== 0|> 60)/;
+/** The test's pair has no archive. */
+const ARCHIVE_QUERY = /etcd_syncer_archive_/;
 
 /** A Prometheus server that scrapes one address and evaluates the alerts every second. */
 class Prometheus implements AsyncDisposable {
@@ -105,7 +107,12 @@ test('a real Prometheus returns data for every dashboard query and fires no aler
   try {
     for (const { title, expr } of expressions) {
       const usesUnexported = UNEXPORTED_METRICS.some(name => expr.includes(name));
-      if (EMPTY_PANELS.includes(title) || OUTAGE_QUERY.test(expr) || usesUnexported)
+      if (
+        EMPTY_PANELS.includes(title) ||
+        OUTAGE_QUERY.test(expr) ||
+        ARCHIVE_QUERY.test(expr) ||
+        usesUnexported
+      )
         await prometheus.query(expr);
       else await until(async () => (await prometheus.query(expr)) > 0, `${title}: ${expr}`);
     }

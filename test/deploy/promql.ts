@@ -20,10 +20,14 @@ const TOKEN =
   /\s*(?:(?<name>[a-zA-Z_:][\w:]*)|"(?<text>[^"]*)"|(?<number>\d+(?:\.\d+)?(?:[smhd])?|\$__\w+)|(?<mark>=~|!~|!=|==|>=|<=|[-+*/%^<>={}()[\],]))/y;
 const FUNCTIONS = new Set([
   'absent',
+  'avg',
   'changes',
   'count',
+  'group',
   'histogram_quantile',
   'increase',
+  'label_join',
+  'label_replace',
   'last_over_time',
   'max',
   'min',
@@ -89,8 +93,9 @@ class Parser {
 
   #operand(): void {
     const token = this.#next();
-    if (token.kind === 'number') return;
-    if (token.text === '(') {
+    if (token.kind === 'number' || token.kind === 'text') return;
+    if (token.text === '-') this.#operand();
+    else if (token.text === '(') {
       this.#binary();
       this.#expect(')');
     } else if (token.kind !== 'name') throw this.#syntaxError('an operand');

@@ -51,6 +51,8 @@ export class ArchiveService {
 
     const { metrics } = context;
     const status = (): ArchiveServiceStatus => this.status();
+    const primary = config.sourceEndpoints[0]?.replace(/^\w+:\/\//, '');
+    if (primary !== undefined) metrics.set('etcd_syncer_primary_info', 1, { primary });
     exportServiceMetrics(metrics, status, ({ archive }) => {
       exportArchive(metrics, archive, configurationOf(config));
       recording.collectMetrics?.();

@@ -7,9 +7,10 @@ import { ROLES } from '../../status/ha-status.ts';
 import { OLD_SOURCE_STATES, type OldSourceStatus } from '../../status/old-source-status.ts';
 import { PHASES } from '../../status/phase.ts';
 import type { SwitchoverStatus } from '../../status/switchover-status.ts';
-import type { ArchivedSource, ArchiveServiceStatus } from './archive-service.ts';
 import { exportArchive } from './archive.ts';
+import type { ArchivedSource, ArchiveServiceStatus } from './archive-service.ts';
 import { configurationIn, hasLag, POSITIONS } from './figures.ts';
+import type { Overview } from './overview/types.ts';
 import type { Status } from './status.ts';
 import { hasOutcome } from './text/failback-text.ts';
 import { activeSwitchover, SWITCHOVER_STEPS } from './text/switchover-text.ts';
@@ -47,6 +48,7 @@ function exportStatus(metrics: Metrics, current: Status): void {
     'etcd_syncer_condition',
     (current.conditions ?? []).map(({ name, state }) => [{ condition: name, state }, 1]),
   );
+  if (current.overview !== undefined) exportOverview(metrics, current.overview);
   exportFigures(metrics, current);
   for (const step of ['saving', 'reading', 'loading', 'comparing']) {
     const progress = current.bootstrap?.step === step ? current.bootstrap : undefined;
@@ -77,6 +79,17 @@ function exportStatus(metrics: Metrics, current: Status): void {
   const leases = { waiting, alive, revoked, gone, unknown };
   for (const [outcome, count] of Object.entries(leases))
     metrics.set('etcd_syncer_promotion_leases', count, { outcome });
+}
+
+function exportOverview(metrics: Metrics, overview: Overview): void {
+  const { cluster } = overview.primary;
+  metrics.replace(
+    'etcd_syncer_primary_info',
+    cluster ? [[{ primary: overview[cluster].name }, 1]] : [],
+  );
+  const asOf = unixSeconds(overview.standby_data.as_of);
+  metrics.set('etcd_syncer_standby_age_seconds', asOf && Math.max(0, Date.now() / 1_000 - asOf));
+  metrics.replace('etcd_syncer_can_fail_over', [[{ answer: overview.failover.answer }, 1]]);
 }
 
 function exportSource(

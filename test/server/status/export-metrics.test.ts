@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { Metrics } from '../../../src/base/metrics.ts';
 import { exportMetrics } from '../../../src/server/status/export-metrics.ts';
 import { recorded } from './recorded-states.ts';
@@ -27,4 +27,30 @@ test.each([
   onTestFinished(() => metrics.close());
   exportMetrics(metrics, () => ({ ...recorded('replica', 'healthy').status, history }));
   expect(await metrics.text()).toContain(`etcd_syncer_history_windows ${count}\n`);
+});
+
+test("the dashboard's table gets the status's answers, and no age after a promotion", async () => {
+  let { status, now } = recorded('replica', 'source-down');
+  const clock = vi.spyOn(Date, 'now').mockReturnValue(now);
+  const metrics = new Metrics();
+  onTestFinished(() => {
+    clock.mockRestore();
+    metrics.close();
+  });
+  exportMetrics(metrics, () => status);
+  const series = async () =>
+    (await metrics.text()).match(/(?<=^etcd_syncer_)(primary_info|standby_age|can_fail).*/gm);
+  const { source, standby_data } = status.overview;
+  const age = now / 1_000 - Date.parse(standby_data.as_of ?? '') / 1_000;
+  expect(age).toBeGreaterThan(status.lag.seconds);
+  expect(await series()).toEqual([
+    `primary_info{primary="${source.name}"} 1`,
+    `standby_age_seconds ${age}`,
+    'can_fail_over{answer="yes"} 1',
+  ]);
+  ({ status } = recorded('replica', 'promoted'));
+  expect(await series()).toEqual([
+    `primary_info{primary="${status.overview.destination.name}"} 1`,
+    'can_fail_over{answer="no"} 1',
+  ]);
 });
