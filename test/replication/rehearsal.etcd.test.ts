@@ -43,8 +43,8 @@ test("an undo saves and discards the rehearsal's keys, leases and users, and rew
     state: 'warning',
     text: expect.stringContaining('rehearsal'),
   });
-  for (const args of [REHEARSE, ['promote']])
-    expect(await command(args, 3)).toMatch(/PROMOTE_UNDER_WAY.*rehearse --end/);
+  expect(await command(REHEARSE)).toContain('Nothing was changed.');
+  expect(await command(['promote'], 3)).toMatch(/PROMOTE_UNDER_WAY.*rehearse --end/);
   expect(await command(['failback', '--yes'], 3)).toContain('etcd-syncer rehearse --end');
 
   await run(
