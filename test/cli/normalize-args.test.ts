@@ -57,7 +57,7 @@ test('a nested subcommand accepts boolean values, keeps its argument and parses 
 
 test('rejects a value that is not a boolean, and leaves = in the value of another option alone', () => {
   expect(() => parsed(['run', '--join=maybe'])).toThrow();
-  expect(parsed(['run', '--name=a=true'])).toEqual({ name: 'a=true' });
+  expect(parsed(['run', '--dest-user=a=true'])).toEqual({ destUser: 'a=true' });
   const refused = expect.objectContaining({ code: 'CONFIG_INVALID' });
   expect(() => loadConfig({}, { ETCD_SYNCER_JOIN: 'maybe' })).toThrow(refused);
 });
