@@ -107,6 +107,7 @@ feature(
     changesOnce('failback --yes'),
     restart('s0'),
     untilReplicating,
+    untilStatus(({ primary_record }) => primary_record?.cause === 'promotion'),
     changesNothing('failback --yes'),
   ],
 );
