@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { isIPv6 } from 'node:net';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { SyncerError } from '../base/errors/errors.ts';
 import type { Finding } from '../base/errors/finding.ts';
 import { type LoadedConfig, loadSettings } from '../config/load.ts';
@@ -15,6 +15,7 @@ import { configText } from './config-text.ts';
 import { NO_MEMBERS, type Reach } from './endpoints.ts';
 import { type Existing, readExisting } from './existing.ts';
 import type { CommonFacts, Host, SourceFacts } from './facts.ts';
+import { lockFolder } from './folder-lock.ts';
 import { chooseHttpAddress } from './ha.ts';
 import { addressesToward, findFreePorts } from './host.ts';
 import {
@@ -87,6 +88,7 @@ export type Outcome = Written | Requests | { readonly kind: 'unchanged'; readonl
 export async function initialize(options: InitOptions): Promise<Outcome> {
   const { out, flags, environment } = options;
   const { settings, passwords } = readGiven(flags, environment);
+  await using _ = await lockFolder(dirname(out));
   const existing = await readExisting(out, { settings, passwords }, flags, environment);
   if (existing?.isSettled) return { kind: 'unchanged', config: existing.loaded.config };
   using files = new NewFiles();

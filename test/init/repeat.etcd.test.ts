@@ -107,3 +107,13 @@ test('a run that was not ready is checked again and completed, until its service
   });
   expect(stampsIn(site.dir, ['etcd-syncer.yaml', 'etcd-syncer.gateway.yaml'])).toEqual(before);
 });
+
+test('simultaneous runs choose different ports', async () => {
+  const site = await setUp();
+  const flags = [...site.endpoints, '--source=watch'];
+  const results = await Promise.all(
+    ['a', 'b', 'c'].map(name => initJson(site, [...flags, `--name=${name}`])),
+  );
+  expect(results.map(({ changed }) => changed)).toEqual([true, true, true]);
+  expect(new Set(results.map(({ http_listen }) => http_listen)).size).toBe(3);
+});
