@@ -75,7 +75,7 @@ const REMOTE_SILENCE: Silence = {
 
 /** One reading, in each form in which it can be shown. */
 interface Update {
-  readonly json: unknown;
+  readonly json: object;
   readonly title?: string;
   readonly page: (terminal: Terminal) => string;
   readonly line: string;

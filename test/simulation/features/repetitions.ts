@@ -101,7 +101,7 @@ feature(
       if (stage.world.setup.mode !== 'replica') return await changesNothing('promote')(stage);
       await fails('promote', 'STANDBY_REMOVED')(stage);
       await changesNothing(to('destination'))(stage);
-      await fails(to('source'), 'SWITCHOVER_REFUSED', 'failback')(stage);
+      return await fails(to('source'), 'SWITCHOVER_REFUSED', 'failback')(stage);
     },
     changesOnce('fence --stop-writes'),
     changesOnce('failback --yes'),
