@@ -24,10 +24,13 @@ const PREPARE = `
   systemctl mask console-getty.service timers.target`;
 
 /** Returns a root that has etcdctl, and this build's deb in root's home folder. */
-export async function createImage(): Promise<DebianRoot> {
+export async function createImage(morePackages: readonly string[] = []): Promise<DebianRoot> {
   const image = await DebianRoot.create(PACKAGES);
   onTestFinished(() => image[Symbol.asyncDispose]());
   await image.run('sh', '-ec', PREPARE);
+  // debootstrap cannot resolve a dependency on a virtual package.
+  if (morePackages.length > 0)
+    await image.run('apt-get', 'install', '--yes', '--no-install-recommends', ...morePackages);
   await copyFile((await binariesFor('3.6')).etcdctl, image.path('/usr/bin/etcdctl'));
   await buildDeb(image.path('/root'));
   return image;

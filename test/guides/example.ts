@@ -34,6 +34,8 @@ export interface Example {
   readonly sites: Sites;
   readonly primary: Cluster;
   readonly standby: Cluster;
+  /** Starts another cluster, without auth, at the site and with the CA of the primary or the standby. */
+  addCluster(like: 'primary' | 'standby'): Promise<Cluster>;
   /** Gives a shell's etcdctl an administrator's credentials. */
   authorize(shell: Shell): Promise<void>;
   /** Puts each cluster's CA into the folders `primary` and `standby`. */
@@ -79,7 +81,13 @@ export async function startExample(members = 3): Promise<Example> {
     for (const [folder, { keyPem }] of Object.entries(authorities))
       await writeFiles(shell, folder, { 'ca.crt': trusted, 'ca.key': keyPem });
   };
-  return { sites, primary, standby, authorize, copyAuthorities };
+  const addCluster: Example['addCluster'] = async like => {
+    const cluster = await clusterAt(like === 'primary' ? sites.a : sites.b, authorities[like]);
+    await cluster.shell.run('unset ETCDCTL_USER');
+    await cluster.start();
+    return cluster;
+  };
+  return { sites, primary, standby, addCluster, authorize, copyAuthorities };
 }
 
 async function createCluster(
