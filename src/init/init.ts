@@ -88,7 +88,7 @@ export type Outcome = Written | Requests | { readonly kind: 'unchanged'; readonl
 export async function initialize(options: InitOptions): Promise<Outcome> {
   const { out, flags, environment } = options;
   const { settings, passwords } = readGiven(flags, environment);
-  await using _ = await lockFolder(dirname(out));
+  using _ = await lockFolder(dirname(out));
   const existing = await readExisting(out, { settings, passwords }, flags, environment);
   if (existing?.isSettled) return { kind: 'unchanged', config: existing.loaded.config };
   using files = new NewFiles();

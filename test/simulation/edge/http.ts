@@ -232,6 +232,11 @@ export function request(url: string | URL, options: RequestOptions): ClientReque
   return new ClientRequest(socket, path, options);
 }
 
+/** An abstract socket has no file, and no other simulated process sees it. */
+function isSocketFile(port: number | string | undefined): port is string {
+  return typeof port === 'string' && !port.startsWith('\0');
+}
+
 class Server extends EventEmitter {
   readonly #host = currentHost();
   #port: number | string | undefined;
@@ -254,7 +259,7 @@ class Server extends EventEmitter {
         this.emit('error', systemError('EADDRINUSE', `port ${port}`));
         return;
       }
-      if (typeof port === 'string') disk.hold(port, this.#host);
+      if (isSocketFile(port)) disk.hold(port, this.#host);
       this.#port = port;
       listeners.set(port, socket => this.#accept(socket));
       this.emit('listening');
@@ -269,7 +274,7 @@ class Server extends EventEmitter {
 
   close(onClosed?: () => void): void {
     if (this.#port !== undefined) this.#host.listeners.delete(this.#port);
-    if (typeof this.#port === 'string') this.#host.disk.remove(this.#port);
+    if (isSocketFile(this.#port)) this.#host.disk.remove(this.#port);
     this.#port = undefined;
     if (onClosed !== undefined) this.#host.after(0, onClosed);
   }
