@@ -8,6 +8,7 @@ import type { Config } from '../config/options.ts';
 import { isGatewayFile } from '../config/systemd.ts';
 import { isWildcard } from '../config/values.ts';
 import { portOf } from '../config/virtual-urls.ts';
+import { overlap } from '../etcd/client/endpoint-url.ts';
 import { gatewayFileOf } from './gateway-plan.ts';
 import { isUntouchedSample } from './new-files.ts';
 
@@ -71,11 +72,11 @@ function listeners(config: Config): string[] {
 
 /** An address that the operator gave may be another name's, which `preflight` sees only while that one runs. */
 export function refuseTakenAddress(own: Config, { files }: Neighbors): void {
-  const overlap = (a: string, b: string): boolean =>
+  const collide = (a: string, b: string): boolean =>
     a === b || (portOf(a) === portOf(b) && [a, b].some(each => isWildcard(`http://${each}`)));
   for (const { path, config } of files) {
     if (config.name === own.name || isGatewayFile(path)) continue;
-    const taken = listeners(own).find(a => listeners(config).some(b => overlap(a, b)));
+    const taken = listeners(own).find(a => listeners(config).some(b => collide(a, b)));
     if (taken === undefined) continue;
     const flag = taken === own.httpListen ? 'http-listen' : 'listen-peer-urls';
     const text = `${path} also listens on ${taken}, so only one of the two services could start: set --${flag} to another port`;
@@ -83,22 +84,27 @@ export function refuseTakenAddress(own: Config, { files }: Neighbors): void {
   }
 }
 
-/** Files with the same name may share both: they are instances of one pair, or one replaces the other. */
-export function refuseShared(
-  own: Pick<Config, 'name' | 'dataDir' | 'archive' | 'archiveEndpoint'>,
-  { files }: Neighbors,
-): void {
-  const archiveOf = ({ archive, archiveEndpoint }: typeof own): string =>
+/** Files with the same name may share these: they are instances of one pair, or one replaces the other. */
+export function refuseShared(own: Config, { files }: Neighbors): void {
+  const archiveOf = ({ archive, archiveEndpoint }: Config): string =>
     `${archiveEndpoint} ${archive?.replace(/\/+$/, '')}`;
   for (const { path, config } of files) {
     if (config.name === own.name || isGatewayFile(path)) continue;
-    const refuse = (flag: string, value: string): never => {
-      const text = `${value} is already the ${flag} of ${path}, and two configurations cannot share it: set another --${flag}, or remove that file if it is no longer used`;
+    const refuse = (flag: string, value: string, what = flag): never => {
+      const text = `${value} is already the ${what} of ${path}, and two configurations cannot share it: set another --${flag}, or remove that file if it is no longer used`;
       throw new SyncerError('CONFIG_INVALID', text, { option: flag });
     };
     if (resolve(config.dataDir.path) === resolve(own.dataDir.path))
       refuse('data-dir', own.dataDir.path);
     if (own.archive !== undefined && archiveOf(config) === archiveOf(own))
       refuse('archive', own.archive);
+    const standby = own.destEndpoints.find(url => overlap([url], config.destEndpoints));
+    if (standby !== undefined && [own, config].some(takesAllKeys))
+      refuse('dest-endpoints', standby, 'standby');
   }
+}
+
+/** Whether two parts of a standby collide is decided there, from the pairs' checkpoints. */
+function takesAllKeys({ prefix, excludePrefix, destPrefix }: Config): boolean {
+  return prefix.length === 0 && excludePrefix.length === 0 && destPrefix === undefined;
 }

@@ -1,7 +1,7 @@
 // @module-tag ci
 
 import { X509Certificate } from 'node:crypto';
-import { cpSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { createLogger } from '../../src/base/logger.ts';
@@ -360,6 +360,7 @@ nightlyTest('variant')(
     await site.source.etcdctl(['put', '/services/cart/10.0.0.7:80', 'up', `--lease=${lease}`]);
     expect(await site.init('--out=first.yaml')).toMatchObject({ code: 0 });
     expect(readFileSync(join(site.dir, 'first.yaml'), 'utf8')).toMatch(/^mode: "?replica/m);
+    rmSync(join(site.dir, 'first.yaml'));
     await site.dest.etcdctl(['lease', 'grant', '600']);
     expect(await site.init()).toEqual({ code: 0, output: expect.stringMatching(/\b1 lease/) });
     expect(site.written()).toMatchObject({

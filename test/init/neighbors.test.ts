@@ -74,6 +74,18 @@ test('two names cannot share a data directory or an archive, but instances of on
   expect(attempt({ name: 'a', archive: 's3://backups/a' })).not.toThrow();
 });
 
+test('two names share a standby only if each takes a part of it', () => {
+  const { write, read } = setUp();
+  write('named/all.yaml', 'name: all', 'dest-endpoints: [http://b:2379, http://c:2379]');
+  write('named/part.yaml', 'name: part', 'dest-endpoints: http://d:2379', 'prefix: /a/');
+  const attempt = (flags: GivenFlags) => () =>
+    refuseShared(loadConfig({ dataDir: '/srv/own', ...flags }, {}), read());
+  expect(attempt({ destEndpoints: 'c:2379', prefix: '/b/' })).toThrow(/the standby of .*all\.yaml/);
+  expect(attempt({ destEndpoints: 'd:2379' })).toThrow('set another --dest-endpoints');
+  expect(attempt({ destEndpoints: 'd:2379', prefix: '/b/' })).not.toThrow();
+  expect(attempt({ destEndpoints: 'e:2379' })).not.toThrow();
+});
+
 test("a given address must not be another name's", () => {
   const { write, read } = setUp();
   write('named/a.yaml', 'name: a', 'mode: replica', 'http-listen: 10.0.0.1:9380');

@@ -112,7 +112,7 @@ test('simultaneous runs choose different ports', async () => {
   const site = await setUp();
   const flags = [...site.endpoints, '--source=watch'];
   const results = await Promise.all(
-    ['a', 'b', 'c'].map(name => initJson(site, [...flags, `--name=${name}`])),
+    ['a', 'b', 'c'].map(name => initJson(site, [...flags, `--name=${name}`, `--prefix=/${name}/`])),
   );
   expect(results.map(({ changed }) => changed)).toEqual([true, true, true]);
   expect(new Set(results.map(({ http_listen }) => http_listen)).size).toBe(3);
