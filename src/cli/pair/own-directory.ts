@@ -1,14 +1,11 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { SIDES } from '../../base/model/side.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
-import { readConfigFile } from '../../config/config-file.ts';
 import type { Context } from '../../config/context.ts';
 import { nameOfFile, ownNameOf } from '../../config/names.ts';
-import type { Config } from '../../config/options.ts';
 import { usesStoredOptions } from '../../config/stored-options.ts';
 import { addressesOf, describeClusters } from './describe.ts';
-import { realPathOf } from './find/access.ts';
-import { fileAt } from './find/candidates.ts';
+import { fileAt, wasRunWith } from './find/candidates.ts';
 import { type Match, matchCluster, readStoredIds } from './match-pair.ts';
 
 /* Keeps a configuration file away from a data directory that another pair uses. */
@@ -30,7 +27,7 @@ export async function requireOwnDirectory(
   const { dataDir } = config;
   if (usesStoredOptions(config)) return;
   const lastRun = fileAt(dataDir.options.path).options;
-  if (lastRun === undefined || wasRunWith(config)) return;
+  if (lastRun === undefined || wasRunWith(config.config, dataDir.path)) return;
 
   // Without these, the addresses of the last run decide.
   const { stored: ids, failure } = await readStoredIds(config);
@@ -60,10 +57,4 @@ export async function requireOwnDirectory(
   const prefix = hasOtherPrefix ? `, with --checkpoint-prefix=${lastRun.checkpointPrefix}` : '';
   const text = `the data directory of ${config.config} belongs to another pair (${otherName ? `${otherName}: ` : ''}${describeClusters(lastRun, 1)}${prefix}). Give each pair its own data-dir. ${override}`;
   throw new SyncerError('CONFIG_INVALID', text);
-}
-
-/** The operator may have edited the file's clusters since, which makes it no other pair's. */
-function wasRunWith({ config: file, dataDir }: Config): boolean {
-  const last = readConfigFile(dataDir.options.path).get('config')?.value;
-  return typeof last === 'string' && file !== undefined && realPathOf(last) === realPathOf(file);
 }

@@ -3,6 +3,7 @@ import {
   appendFileSync,
   chmodSync,
   chownSync,
+  copyFileSync,
   mkdirSync,
   readFileSync,
   symlinkSync,
@@ -316,7 +317,7 @@ test("a renewal gets the working directory's file or the packaged one, never sto
 const KIT = '.emergency-kit/config.yaml';
 
 test('a name selects its file, running or not, or else the service that has it', async () => {
-  const { find, start, writeNamed, environment } = newHost();
+  const { find, start, writeNamed, told, environment } = newHost();
   const [a, b] = [writeNamed('a'), writeNamed('b')];
   await start('a.data', 'a', { name: 'a' });
   const { dataDir, config } = await start('elsewhere', 'c', { name: 'c' });
@@ -331,6 +332,10 @@ test('a name selects its file, running or not, or else the service that has it',
   expect(find({ name: 'a' }, 'changes', { environment: withVariable })).toMatchObject({
     config: a,
   });
+  expect(told.slice(3)).toEqual([
+    'Using --name=b, the pair of b1:2379 and b2:2379. The name is from ETCD_SYNCER_NAME.',
+    'Using --name=a, the pair of a1:2379 and a2:2379.',
+  ]);
 });
 
 test.each(['typo', '../a', 'config'])('the unknown name %s finds no other pair', async name => {
@@ -340,7 +345,7 @@ test.each(['typo', '../a', 'config'])('the unknown name %s finds no other pair',
   expect(() => find({ name }, 'reads')).toThrow('For a file elsewhere, use --config');
   writeNamed('a');
   writeNamed('b', '.gateway.yaml');
-  expect(() => find({ name }, 'reads')).toThrow(/flags:\n {2}--name=a\n {2}--name=b$/);
+  expect(() => find({ name }, 'reads')).toThrow(/--config.*flags:\n {2}--name=a\n {2}--name=b$/);
 });
 
 test("a name takes the gateway's file or the kit, as the command needs", () => {
@@ -397,6 +402,55 @@ test('without a name, the only configuration is used, and several are listed', a
   writeNamed('b', '.yaml', 'a');
   expect(find).toThrow(/\n {2}--name=a {2}# .*; running\n {2}--name=b {2}# .*not running$/);
   expect(() => find({}, 'reads')).toThrow('`etcd-syncer status --all`');
+});
+
+test('without a name, a stopped file counts only if it states its name', async () => {
+  const { find, start, write, folder } = newHost();
+  const config = write('config.yaml', 'one');
+  const old = write('old.yaml', 'old.data', 'b');
+  folder.write('draft.yaml', 'x');
+  expect(find()).toEqual({ config });
+  await start('one');
+  expect(find()).toEqual({ config });
+  expect(find({ name: 'old' })).toMatchObject({ config: old });
+});
+
+test('a service keeps the file that it was started with, and not a copy', async () => {
+  const { find, start, write } = newHost();
+  write('draft.yaml', 'one');
+  const config = write('prod.yaml', 'one');
+  await start('one', 'a', { config });
+  expect(find()).toEqual({ config });
+});
+
+test('a broken file counts among named configurations', () => {
+  const { find, writeNamed, folder } = newHost();
+  writeNamed('a');
+  folder.write('b.yaml', 'x');
+  expect(find).toThrow('could mean 2');
+});
+
+test.each(['p', 'config'])('a copy of %s.yaml does not stand for its pair', async name => {
+  const { find, list, start, write, writeNamed } = newHost();
+  const isNamed = name !== 'config';
+  const config = isNamed ? writeNamed(name) : write('config.yaml', 'config.data', name);
+  copyFileSync(config, 'b.yaml');
+  await start(`${name}.data`, name, isNamed ? { name } : {});
+  expect(() => find({ name: 'b' })).toThrow(`b.yaml has the data directory of ${config}`);
+  expect(find()).toEqual({ config });
+  const rows = list().configurations;
+  expect(isNamed ? rows : rows.toReversed()).toMatchObject([
+    { name: 'b', fault: expect.stringContaining('has the data directory') },
+    { name: isNamed ? name : undefined, role: 'service', flags: { config }, fault: undefined },
+  ]);
+});
+
+test("a copy with a name of its own does not take the original's row", async () => {
+  const { list, start, write, writeNamed } = newHost();
+  const [copy, config] = [write('b.yaml', 'p.data', 'p'), writeNamed('p')];
+  appendFileSync(copy, '\nname: b');
+  await start('p.data', 'p', { name: 'p' });
+  expect(list().configurations).toMatchObject([{ flags: { config: copy } }, { flags: { config } }]);
 });
 
 test('each configuration of the host is listed once', async () => {

@@ -89,7 +89,8 @@ async function surveyOne(each: HostConfiguration): Promise<Row> {
 }
 
 async function readHealth(each: HostConfiguration): Promise<Health> {
-  const { name, role, flags, options } = each;
+  const { name, role, flags, fault, options } = each;
+  if (fault !== undefined) throw new SyncerError('CONFIG_INVALID', fault);
   if (flags === undefined)
     throw new SyncerError('CONFIG_FILE', 'another user can change its file or data directory');
   const config = loadConfig(flags, {});

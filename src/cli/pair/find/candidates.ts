@@ -1,6 +1,7 @@
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { basename, join, resolve, sep } from 'node:path';
 import { SyncerError } from '../../../base/errors/errors.ts';
+import { readConfigFile } from '../../../config/config-file.ts';
 import { loadConfig } from '../../../config/load.ts';
 import { type FileRole, listNamedFiles, SEARCH_ROOT_VARIABLE } from '../../../config/names.ts';
 import { type Config, OPTIONS } from '../../../config/options.ts';
@@ -8,7 +9,7 @@ import { GATEWAY_CONFIG } from '../../../config/systemd.ts';
 import { ADMIN_SOCKET, DataDir } from '../../../storage/data-dir/data-dir.ts';
 import { describeClusters } from '../describe.ts';
 import { isOwned, isTrustedFile, realPathOf, unlessAbsent } from './access.ts';
-import { type Candidate, choose, covers, isInitNamed } from './choose.ts';
+import { type Candidate, choose, covers, isInitNamed, withoutStrayFiles } from './choose.ts';
 import { lockedFoldersWith } from './listening-sockets.ts';
 import { listServices } from './service-list.ts';
 
@@ -53,7 +54,17 @@ export function findCandidates(
 /** Returns the packaged file, then those of the named configurations. */
 export function hostFiles(environment: NodeJS.ProcessEnv, packagedConfig: string): Candidate[] {
   const named = listNamedFiles(environment).map(({ name, path }) => ({ ...fileAt(path), name }));
-  return [...[packagedConfig].filter(existsSync).map(fileAt), ...named];
+  const files: Candidate[] = [...[packagedConfig].filter(existsSync).map(fileAt), ...named];
+  return files.map(file => ({ ...file, copyOf: files.find(each => isCopy(file, each))?.path }));
+}
+
+function isCopy(file: Candidate, original: Candidate): boolean {
+  const [own, other] = [file.options, original.options];
+  if (!(own && other && file.name) || isInitNamed(file)) return false;
+  if (file.dataDir !== original.dataDir || realPathOf(file.path) === realPathOf(original.path))
+    return false;
+  // The packages' example also has the data directory that another file may really use.
+  return original.name ? isInitNamed(original) : describeClusters(own) === describeClusters(other);
 }
 
 /** For a host without a service: the kit or the gateway's file of each named configuration. */
@@ -79,7 +90,8 @@ export function findConfigFile(
   environment: NodeJS.ProcessEnv,
   packagedConfig: string,
 ): string | undefined {
-  const files = findCandidates(environment, packagedConfig).filter(({ kind }) => kind === 'file');
+  const candidates = withoutStrayFiles(findCandidates(environment, packagedConfig));
+  const files = candidates.filter(({ kind }) => kind === 'file');
   const unnamed = files.find(({ name }) => name === undefined);
   return (files.some(isInitNamed) ? choose(files, false).chosen : unnamed)?.path;
 }
@@ -99,10 +111,19 @@ function directoryAt(
   const dataDir = realPathOf(path);
   const options = peekAt(new DataDir(path).options.path);
   const found = { kind, path, dataDir, isTrusted: isOwned(path) && isOwned(dataDir), options };
-  const file = files.find(each => each.isTrusted && covers(each, found));
+  const covering = files.filter(each => each.isTrusted && covers(each, found));
+  const isOwn = (each: Candidate): boolean =>
+    options !== undefined && (each.name === options.name || wasRunWith(each.path, dataDir));
+  const file = covering.find(isOwn) ?? covering[0];
   if (file === undefined) return found;
   const name = file.dataDir === dataDir ? file.name : undefined;
   return { ...found, name, isTrusted: true, options: options ?? file.options };
+}
+
+/** The operator may have edited the file's clusters since, which makes it no other pair's. */
+export function wasRunWith(file: string | undefined, dataDir: string): boolean {
+  const last = readConfigFile(new DataDir(dataDir).options.path).get('config')?.value;
+  return typeof last === 'string' && file !== undefined && realPathOf(last) === realPathOf(file);
 }
 
 export function isUnusedExample({ options }: Candidate): boolean {

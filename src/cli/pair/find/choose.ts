@@ -14,6 +14,8 @@ export interface Candidate {
   readonly path: string;
   /** Set for the file NAME.yaml of a named configuration, and for its data directory. */
   readonly name?: string | undefined;
+  /** Set for a NAME.yaml that is a copy of this other file, and still leads to that one's pair. */
+  readonly copyOf?: string | undefined;
   /** Without symbolic links; undefined for a file that cannot be read. */
   readonly dataDir: string | undefined;
   /** False if a user other than the caller or root controls it. */
@@ -79,6 +81,17 @@ export function isInitNamed({ name, options }: Candidate): boolean {
   return name !== undefined && name === options?.name;
 }
 
+/**
+ * A file that does not state its name may be a draft or a backup, which must not stop a command
+ * without flags. So may one that cannot be read, unless the host has only named configurations.
+ */
+export function withoutStrayFiles(candidates: readonly Candidate[]): Candidate[] {
+  const mayBeStray = (each: Candidate): boolean =>
+    each.kind === 'file' && each.name !== undefined && !isInitNamed(each);
+  const areAllNamed = candidates.every(each => mayBeStray(each) || isInitNamed(each));
+  return candidates.filter(each => !mayBeStray(each) || (areAllNamed && !each.options));
+}
+
 /** Another user's service is reached through its socket, which needs none of its files. */
 function isUsable({ kind, isTrusted, options }: Candidate): boolean {
   return kind === 'service' || (isTrusted && (kind === 'folder' || options !== undefined));
@@ -86,6 +99,7 @@ function isUsable({ kind, isTrusted, options }: Candidate): boolean {
 
 /** True if a command that uses `first` also does what a user of `other` expects. */
 export function covers(first: Candidate, other: Candidate): boolean {
+  if (first.copyOf !== undefined || other.copyOf !== undefined) return false;
   if (isInitNamed(first) && isInitNamed(other) && first.name !== other.name) return false;
   const [a, b] = [first.options, other.options];
   const relation = a && b ? compare(a, b) : 'unknown';
@@ -117,6 +131,13 @@ function sharesCluster(a: Config | undefined, b: Config | undefined): boolean {
 export function describeChoice(chosen: Candidate): string {
   const clusters = chosen.options && describeClusters(chosen.options, 1);
   return `Using ${flagOf(chosen)}${clusters === undefined ? '' : `, the pair of ${clusters}`}.`;
+}
+
+export function describeCopy({ path, copyOf }: Candidate): string | undefined {
+  return (
+    copyOf &&
+    `${path} has the data directory of ${copyOf}, so it is no configuration of its own: move it out of that folder. To add a configuration, use \`etcd-syncer init\` with a new --name`
+  );
 }
 
 export function describeUnused(candidate: Candidate): string {

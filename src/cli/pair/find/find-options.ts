@@ -11,9 +11,11 @@ import {
   type Candidate,
   choose,
   describeChoice,
+  describeCopy,
   describeUnused,
   flagOf,
   withoutCovered,
+  withoutStrayFiles,
 } from './choose.ts';
 import { type NameSearch, refuseOtherTarget, selectByName } from './named.ts';
 
@@ -44,6 +46,8 @@ export interface HostConfiguration {
   readonly role: FileRole;
   /** Loads it. Undefined if another user can change it and it has no service to ask. */
   readonly flags: GivenFlags | undefined;
+  /** Why its file must not be used. */
+  readonly fault?: string | undefined;
   /** Only for listing; undefined if they cannot be read. */
   readonly options: Config | undefined;
 }
@@ -67,7 +71,13 @@ export function findOptions(search: Search): GivenFlags {
     const flagOfOption = (each: string): string => `--${OPTIONS[each as OptionName]?.flag ?? each}`;
     if (!given.map(flagOfOption).some(flag => OTHER_TARGET.test(flag))) {
       const chosen = selectByName(name, search, () => findCandidates(environment, packagedConfig));
-      const found = flagsOf(chosen, hostFiles(environment, packagedConfig), search);
+      const files = hostFiles(environment, packagedConfig);
+      const fault = describeCopy(files.find(({ path }) => path === chosen.path) ?? chosen);
+      if (fault !== undefined) throw new SyncerError('CONFIG_INVALID', fault);
+      const origin =
+        flags.name === undefined ? ` The name is from ${environmentName('name')}.` : '';
+      if (effect === 'changes') tell(describeChoice({ ...chosen, name }) + origin);
+      const found = flagsOf(chosen, files, search);
       // The file may call its learner otherwise.
       return { ...found, name: (chosen.options && ownNameOf(chosen.options)) ?? name };
     }
@@ -80,9 +90,10 @@ export function findOptions(search: Search): GivenFlags {
     return usesDefaults ? {} : optionsFor(dataDir, hostFiles(environment, packagedConfig), search);
   if (effect === 'starts' || (usesDefaults && effect === 'reads')) return {};
 
-  const candidates = findCandidates(environment, packagedConfig).filter(
+  const all = findCandidates(environment, packagedConfig).filter(
     each => !(search.isPairOptional && isUnusedExample(each)) && !(name && each.name),
   );
+  const candidates = withoutStrayFiles(all);
   for (const { kind, path, isTrusted, options } of candidates)
     if (kind === 'file' && isTrusted && options === undefined) checkFile(path, search);
   const roles: FileRole[] = search.gatewayFile === 'first' ? ['gateway'] : ['kit', 'gateway'];
@@ -96,7 +107,7 @@ export function findOptions(search: Search): GivenFlags {
   }
   if (warning !== undefined) tell(`warning: ${warning}`);
   if (effect === 'changes') tell(describeChoice(chosen));
-  return flagsOf(chosen, candidates, search);
+  return flagsOf(chosen, all, search);
 }
 
 /**
@@ -118,6 +129,7 @@ export function listConfigurations(
       selector: flagOf(each),
       role: 'service',
       flags: isUsable ? flagsOf(each, candidates, search) : undefined,
+      fault: describeCopy(each),
       options,
     };
   });
@@ -173,8 +185,8 @@ function optionsFor(dataDir: string, candidates: readonly Candidate[], search: T
   return file ? { config: file.path } : {};
 }
 
-function isFileOf(dir: string, { kind, isTrusted, dataDir }: Candidate): boolean {
-  return kind === 'file' && isTrusted && dataDir === realPathOf(dir);
+function isFileOf(dir: string, { kind, isTrusted, dataDir, copyOf }: Candidate): boolean {
+  return kind === 'file' && isTrusted && !copyOf && dataDir === realPathOf(dir);
 }
 
 /** Returns false, with a warning, for a broken file. A failover through the admin socket needs none. */

@@ -69,7 +69,7 @@ export function selectByName(
       `This user cannot read ${closed}: if it is there, run the command as the folder's owner`,
     names.size === 0
       ? 'For a file elsewhere, use --config'
-      : `Use one of these flags:${[...names].map(each => `\n  --name=${each}`).join('')}`,
+      : `Use --config for a file without a name, or one of these flags:${[...names].map(each => `\n  --name=${each}`).join('')}`,
   ];
   throw new SyncerError('CONFIG_INVALID', text.filter(Boolean).join('. '));
 }
