@@ -51,6 +51,10 @@ export function writeFileSync(target: string | FileHandle, data: string | Uint8A
   (typeof target === 'string' ? openSync(target, 'w') : target).writeSync(data);
 }
 
+export function appendFileSync(path: string, text: string): void {
+  writeFileSync(path, readFileSync(path, 'utf8') + text);
+}
+
 export async function* createReadStream(
   path: string,
   encoding?: unknown,
