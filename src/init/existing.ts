@@ -1,5 +1,6 @@
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
+import { SyncerError } from '../base/errors/errors.ts';
 import { hasAuthority, readPkiFolder } from '../base/tls/pki-folder.ts';
 import { shellQuote } from '../base/util/shell-quote.ts';
 import { isArchiveOnly } from '../config/configuration.ts';
@@ -22,6 +23,8 @@ export interface Existing {
   readonly loaded: LoadedConfig;
   /** True if the service has run, or if the earlier `init` was complete and ready. */
   readonly isSettled: boolean;
+  /** About the files beside it that are missing. The operator may have moved them to other hosts. */
+  readonly warnings: readonly string[];
 }
 
 /** Returns undefined if there is no configuration yet. Throws CONFIG_FILE if it differs from the request. */
@@ -51,9 +54,9 @@ export async function readExisting(
     throw differenceError(out, passwords, advice);
   }
   refuseOtherSdkVariables(out, environment);
-  const isSettled =
-    hasRun(config, record) || (record?.hasPassed === true && isComplete(out, config));
-  return { loaded, isSettled };
+  const warnings = describeMissing(out, config);
+  const isSettled = hasRun(config, record) || (record?.hasPassed === true && warnings.length === 0);
+  return { loaded, isSettled, warnings };
 }
 
 function comparePasswords({ passwords }: Given, config: Config): Difference[] {
@@ -74,6 +77,10 @@ async function compareAuthorities(flags: InitFlags, config: Config): Promise<Dif
     const [folder, trustedFile] = [flags[`${side}Pki`], config[`${side}Cacert`]];
     if (folder === undefined || trustedFile === undefined || flags[`${side}Cacert`]) continue;
     if (!hasAuthority(folder)) continue;
+    if (!exists(trustedFile)) {
+      const text = `${config.config} names ${trustedFile}, which is missing: restore that folder, or move the configuration and its other files away and repeat this command`;
+      throw new SyncerError('TLS_FILES', text);
+    }
     const { ca } = readPkiFolder(folder, side).client;
     const [offered, trusted] = [await readCertificates(ca), await readCertificates(trustedFile)];
     if (!offered.some(({ publicKey }) => trusted.some(each => each.publicKey.equals(publicKey))))
@@ -99,8 +106,15 @@ function hasRun({ dataDir }: Config, record: InitRecord | undefined): boolean {
   return exists(path) && statSync(path).mtimeMs >= (record?.writtenMs ?? 0);
 }
 
-function isComplete(out: string, config: Config): boolean {
-  if (isArchiveOnly(config)) return true;
-  const hasLostGateway = exists(fileListOf(out)) && !exists(gatewayFileOf(out));
-  return exists(join(kitFolderOf(out), KIT_CONFIG)) && !hasLostGateway;
+function describeMissing(out: string, config: Config): string[] {
+  if (isArchiveOnly(config)) return [];
+  const [kit, gateway] = [kitFolderOf(out), gatewayFileOf(out)];
+  const warnings: string[] = [];
+  if (!exists(join(kit, KIT_CONFIG)))
+    warnings.push(
+      `Warning: ${kit} is missing. To write it again, run \`etcd-syncer init --renew --config=${shellQuote(out)}\`.`,
+    );
+  if (exists(fileListOf(out)) && !exists(gateway))
+    warnings.push(`Warning: ${gateway} is missing. Copy it back from a gateway's host.`);
+  return warnings;
 }

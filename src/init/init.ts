@@ -27,7 +27,7 @@ import {
   type Requests,
   withPeerIdentities,
 } from './identities.ts';
-import { dataDirFor, impliedName, refuseMemberName } from './naming.ts';
+import { dataDirFor, impliedName } from './naming.ts';
 import {
   type Neighbors,
   readNeighbors,
@@ -82,7 +82,7 @@ export interface Written extends Companions {
   readonly files: readonly string[];
 }
 
-export type Outcome = Written | Requests | { readonly kind: 'unchanged'; readonly config: Config };
+export type Outcome = Written | Requests | ({ readonly kind: 'unchanged' } & Existing);
 
 /** One attempt to write the configuration. After MissingInput, it can be repeated with the answer. */
 export async function initialize(options: InitOptions): Promise<Outcome> {
@@ -90,7 +90,7 @@ export async function initialize(options: InitOptions): Promise<Outcome> {
   const { settings, passwords } = readGiven(flags, environment);
   using _ = await lockFolder(dirname(out));
   const existing = await readExisting(out, { settings, passwords }, flags, environment);
-  if (existing?.isSettled) return { kind: 'unchanged', config: existing.loaded.config };
+  if (existing?.isSettled) return { kind: 'unchanged', ...existing };
   using files = new NewFiles();
   const notes: string[] = [];
   const name = settings.name ?? impliedName(out, environment);
@@ -137,7 +137,6 @@ export async function initialize(options: InitOptions): Promise<Outcome> {
     return await writePlan(placed, facts, planZooKeeper(facts), files);
   }
   const source = await surveySource(context);
-  refuseMemberName(config, source);
   const hasStandby = config.destEndpoints.length > 0;
   const dest = hasStandby ? await surveyDestination(context, source, isNewPair) : undefined;
   const host = await surveyHost(placed, config, given, source, dest ?? NO_MEMBERS);

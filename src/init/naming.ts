@@ -1,9 +1,7 @@
 import { dirname, join, parse } from 'node:path';
 import { SyncerError } from '../base/errors/errors.ts';
 import { configFolders, isConfigName, ownNameOf, pathForName } from '../config/names.ts';
-import type { Config } from '../config/options.ts';
 import { unitOf } from '../config/systemd.ts';
-import type { Cluster } from './facts.ts';
 
 /* What follows from a configuration's name, or from the path of its file. Pure. */
 
@@ -29,11 +27,4 @@ export function dataDirFor(out: string): string {
   if (!out.startsWith('/etc/')) return `${stem}.data`;
   // No name has a dot, so the second form is never a named configuration's.
   return `/var/lib/${unitOf(out) ?? `etcd-syncer@${stem.slice(1).replaceAll('/', '.')}`}`;
-}
-
-export function refuseMemberName(config: Pick<Config, 'name'>, { members }: Cluster): void {
-  const name = ownNameOf(config);
-  if (name === undefined || !members.some(member => member.name === name)) return;
-  const text = `a voting member of the primary is called ${name}, and the learner needs a name of its own: choose another --name`;
-  throw new SyncerError('CONFIG_INVALID', text, { option: 'name' });
 }

@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest';
 import { unitOf } from '../../src/config/systemd.ts';
-import { dataDirFor, fileForName, refuseMemberName } from '../../src/init/naming.ts';
-import { factsOf } from './facts.ts';
+import { dataDirFor, fileForName } from '../../src/init/naming.ts';
 
 const ENVIRONMENT = { ETCD_SYNCER_SEARCH_ROOT: '/srv/pairs' };
 
@@ -27,9 +26,3 @@ test.each(['config', 'gateway', '../x', 'a.gateway', 'Prod', '-x'])(
     expect(() => fileForName(name, ENVIRONMENT)).toThrow('cannot name a configuration');
   },
 );
-
-test("a voting member's name is refused", () => {
-  const source = { ...factsOf({}).source, members: [{ name: 'a1', peerUrls: [], clientUrls: [] }] };
-  expect(() => refuseMemberName({ name: 'a1' }, source)).toThrow('is called a1');
-  expect(() => refuseMemberName({ name: 'a2' }, source)).not.toThrow();
-});

@@ -162,6 +162,19 @@ describe('a repetition is checked again', () => {
     expect(await repeat()).toMatchObject({ isSettled: true });
   });
 
+  test('and then only warns about files that are gone', async () => {
+    const { out, put, repeat } = setUp({});
+    put('a.data/last-run.yaml');
+    put('a.gateway.files');
+    expect((await repeat())?.warnings).toEqual([
+      expect.stringContaining(`init --renew --config=${out}`),
+      expect.stringContaining('a.gateway.yaml is missing'),
+    ]);
+    put('a.emergency-kit/config.yaml');
+    put('a.gateway.yaml');
+    expect((await repeat())?.warnings).toEqual([]);
+  });
+
   test('unless the first run was ready and complete', async () => {
     const { out, put, repeat } = setUp({});
     appendFileSync(out, PASSED_LINE);
@@ -169,6 +182,13 @@ describe('a repetition is checked again', () => {
     put('a.emergency-kit/config.yaml');
     expect(await repeat()).toMatchObject({ isSettled: true });
   });
+});
+
+test('a lost certificate is reported with a remedy', async () => {
+  const { dir, put } = temporaryFolder();
+  put('ca.crt');
+  const { repeat } = setUp({ sourcePki: dir }, { sourceCacert: join(dir, 'lost.crt') });
+  await expect(repeat()).rejects.toThrow(/lost\.crt, which is missing: restore/);
 });
 
 test('a dry run can read the files that it does not write', () => {

@@ -124,8 +124,8 @@ async function writeFiles(
   const outcome = await (mayAsk ? withAnswers(flags, attempt) : attempt(flags));
   completeCommandsWith(text => completeCommands(text, { config: out }));
   if (outcome.kind === 'unchanged') {
-    output.note([`${out} already has these settings.`]);
-    return { ready: true, files: [], config: outcome.config };
+    output.note([`${out} already has these settings.`, ...outcome.warnings]);
+    return { ready: true, files: [], config: outcome.loaded.config };
   }
   if (outcome.kind === 'unsigned') {
     const { files, identities, unsigned } = outcome;
