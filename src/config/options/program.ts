@@ -9,7 +9,7 @@ export const PROGRAM_OPTIONS = {
     schema: text.regex(/^[\w.-]{1,64}$/, 'must be 1 to 64 letters, digits, dots or dashes'),
     default: 'etcd-syncer',
     placeholder: '<name>',
-    help: "selects the configuration that `init --name` has written; also the learner's member name and the metric label `pair`",
+    help: 'selects the configuration that `init --name` has written; also the metric label `pair`',
     commands: COMMANDS_USING.all,
     appliesTo: APPLIES.always,
   },
