@@ -83,8 +83,15 @@ async function readEvidence(context: Context, file: string): Promise<LearnerEvid
   const takenPorts = reservedPorts(neighbors);
   for (const url of learners.flatMap(({ peerUrls }) => peerUrls)) {
     const [host = ''] = hostsOf([url]);
-    if (ownHosts.includes(host) && !(await isFree(host, portOf(url)).catch(() => false)))
-      takenPorts.push(portOf(url));
+    if (!ownHosts.includes(host)) continue;
+    const owner = neighbors.files.find(each =>
+      reservedPorts({ ...neighbors, files: [each] }).includes(portOf(url)),
+    );
+    if (owner !== undefined)
+      context.logger.warn(
+        `not using the learner at ${url}, because ${owner.path} has its port. If it was meant for this service, add it again with another port`,
+      );
+    if (!(await isFree(host, portOf(url)).catch(() => false))) takenPorts.push(portOf(url));
   }
   // Unlike etcd, another etcd-syncer publishes no name, so only the members' traffic shows its start.
   using sizes = await DatabaseSizes.open(context);

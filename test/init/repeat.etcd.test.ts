@@ -1,6 +1,6 @@
 // @module-tag ci
 
-import { appendFileSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { appendFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { freePort, freePortRange } from '../kit/ports.ts';
@@ -89,8 +89,14 @@ test('a run that was not ready is checked again and completed, until its service
   ];
   await site.source.etcdctl(['put', 'a', '1']);
   const kit = join(site.dir, 'etcd-syncer.emergency-kit');
-  const otherUrl = `--peer-urls=http://127.0.0.1:${await freePort()}`;
-  const added = await site.source.etcdctl(['member', 'add', 'other', '--learner', otherUrl]);
+  const otherUrl = `http://127.0.0.1:${await freePort()}`;
+  const add = ['member', 'add', 'other', '--learner', `--peer-urls=${otherUrl}`];
+  const added = await site.source.etcdctl(add);
+  const other = join(site.dir, 'other.yaml');
+  writeFileSync(other, `source-endpoints: a:2379\nlisten-peer-urls: ${otherUrl}`);
+  const { output } = await site.exec(['preflight', ...site.endpoints]);
+  expect(output).toContain(`because ${other} has its port`);
+  rmSync(other);
   expect(await initJson(site, flags)).toMatchObject({ exit: 3, changed: true, ready: false });
   expect(await initJson(site, flags)).toMatchObject({ exit: 3, changed: false, ready: false });
   await site.source.etcdctl(['member', 'remove', /Member +(\w+)/.exec(added)?.[1] ?? '']);
