@@ -6,6 +6,7 @@ import {
   copyFileSync,
   mkdirSync,
   readFileSync,
+  renameSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
@@ -451,6 +452,20 @@ test("a copy with a name of its own does not take the original's row", async () 
   appendFileSync(copy, '\nname: b');
   await start('p.data', 'p', { name: 'p' });
   expect(list().configurations).toMatchObject([{ flags: { config: copy } }, { flags: { config } }]);
+});
+
+test("a user's config.yaml counts beside named configurations", () => {
+  const { find, write, writeNamed } = newHost();
+  write('config.yaml', 'config.data', 'b');
+  writeNamed('a');
+  expect(() => find({}, 'changes', { packagedConfig: 'none' })).toThrow('could mean 2');
+});
+
+test('a renamed file leaves no row for its gateway', () => {
+  const { list, writeNamed } = newHost();
+  renameSync(writeNamed('a'), 'b.yaml');
+  writeNamed('a', '.gateway.yaml');
+  expect(list().configurations).toMatchObject([{ name: 'b' }]);
 });
 
 test('each configuration of the host is listed once', async () => {

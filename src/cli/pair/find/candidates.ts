@@ -3,7 +3,12 @@ import { basename, join, resolve, sep } from 'node:path';
 import { SyncerError } from '../../../base/errors/errors.ts';
 import { readConfigFile } from '../../../config/config-file.ts';
 import { loadConfig } from '../../../config/load.ts';
-import { type FileRole, listNamedFiles, SEARCH_ROOT_VARIABLE } from '../../../config/names.ts';
+import {
+  configFolders,
+  type FileRole,
+  listNamedFiles,
+  SEARCH_ROOT_VARIABLE,
+} from '../../../config/names.ts';
 import { type Config, OPTIONS } from '../../../config/options.ts';
 import { GATEWAY_CONFIG } from '../../../config/systemd.ts';
 import { ADMIN_SOCKET, DataDir } from '../../../storage/data-dir/data-dir.ts';
@@ -54,7 +59,10 @@ export function findCandidates(
 /** Returns the packaged file, then those of the named configurations. */
 export function hostFiles(environment: NodeJS.ProcessEnv, packagedConfig: string): Candidate[] {
   const named = listNamedFiles(environment).map(({ name, path }) => ({ ...fileAt(path), name }));
-  const files: Candidate[] = [...[packagedConfig].filter(existsSync).map(fileAt), ...named];
+  // Among named ones, a user's config.yaml must count too, or its commands would go to another pair.
+  const folders = named.some(isInitNamed) ? configFolders(environment) : [];
+  const unnamed = new Set([packagedConfig, ...folders.map(folder => join(folder, 'config.yaml'))]);
+  const files: Candidate[] = [...[...unnamed].filter(existsSync).map(fileAt), ...named];
   return files.map(file => ({ ...file, copyOf: files.find(each => isCopy(file, each))?.path }));
 }
 

@@ -135,7 +135,9 @@ export function listConfigurations(
   });
   const others = (['kit', 'gateway'] as const).flatMap(role =>
     listNamedFiles(environment, [role])
-      .filter(({ name }) => !services.some(service => service.name === name))
+      .filter(
+        ({ name }) => !services.some(each => each.name === name || each.options?.name === name),
+      )
       .map(({ name, path }): HostConfiguration => {
         const { isTrusted, options } = fileAt(path);
         const flags = isTrusted ? { config: path } : undefined;
