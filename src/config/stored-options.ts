@@ -28,6 +28,19 @@ export function storedOptionsText(settings: readonly Setting[]): string {
   return `# ${DERIVED_FILE_COMMENTS.storedOptions}\n${options}`;
 }
 
+/** Returns the file's options that differ from the stored ones, except paths: systemd replaces some. */
+export function editedFlags(
+  settings: readonly Setting[],
+  stored: ReadonlyMap<string, RawSetting>,
+): string[] {
+  const differs = ({ option, given }: Setting): boolean =>
+    !isPath(option, given) &&
+    String(withoutSecret(option, given)) !== String(stored.get(option.flag)?.value);
+  return settings
+    .filter(each => each.origin === 'file' && !NOT_STORED.includes(each.name) && differs(each))
+    .map(({ option }) => option.flag);
+}
+
 export function usesStoredOptions({
   config,
   dataDir,

@@ -1,7 +1,7 @@
 // @module-tag ci
 
 import { once } from 'node:events';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Report } from '../../src/cli/inspect/all/report.ts';
@@ -90,6 +90,35 @@ test('every configuration has a row with its own answer, and the worst one is th
   const alone = await status('--name=dead');
   expect(alone.stderr).toMatch(/^STATUS_UNREACHABLE: etcd-syncer is not running for dead/);
   expect(alone.stderr).toContain(`exited at ${exit.at} with ${exit.code}: why.`);
+});
+
+test('a row says if its file no longer fits the service, and its commands have its name', async () => {
+  const { folder, status, add } = await newHost();
+  const start = async (name: string, startedWith = name): Promise<string> => {
+    const { dataDir, serve } = await add(name);
+    const file = folder.path(`${name}.yaml`);
+    const text = `${readFileSync(file)}config: ${folder.path(`${startedWith}.yaml`)}`;
+    await dataDir.options.write(text);
+    await serve({ ...HEALTHY, name });
+    return file;
+  };
+  const [edited, commented] = [await start('edited'), await start('commented')];
+  await start('moved', 'gone');
+  const exit = {
+    code: 'STANDBY_OTHER_SOURCE',
+    message: 'run `etcd-syncer adopt`',
+    at: '2027-01-02T03:04:05.000Z',
+  };
+  await lastErrorFile((await add('dead')).dataDir).write(exit);
+  appendFileSync(edited, 'prefix: [/only]\n');
+  appendFileSync(commented, '# a comment\nlog-level: warn\n');
+  const { configurations }: Report = JSON.parse((await status('--all', '--json')).stdout);
+  expect(configurations.map(({ verdict }) => verdict)).toMatchObject([
+    { state: 'good' },
+    { detail: expect.stringContaining('`etcd-syncer adopt --name=dead`') },
+    { state: 'warning', text: expect.stringContaining('since the service started: prefix') },
+    { state: 'bad', text: expect.stringContaining('would not start again') },
+  ]);
 });
 
 test('it needs a configuration, refuses flags that select one, and watches for new ones', async () => {

@@ -17,6 +17,7 @@ import { type HostConfiguration, listConfigurations } from '../../pair/find/find
 import { requireOwnDirectory } from '../../pair/own-directory.ts';
 import { openService } from '../../pair/own-service.ts';
 import { explainSilence, HUNG, type Silence } from '../silence.ts';
+import { withFileProblem } from './edits.ts';
 import {
   gatewayHealth,
   type Health,
@@ -85,7 +86,8 @@ async function surveyOne(each: HostConfiguration): Promise<Row> {
   const isStored = dataDir && config === new DataDir(String(dataDir)).options.path;
   const given = config && !isStored ? { config } : { dataDir };
   const action = verdict.action && completeCommands(verdict.action, given);
-  return { name, selector, ...health, verdict: { ...verdict, ...(action && { action }) } };
+  const detail = completeCommands(verdict.detail, given);
+  return { name, selector, ...health, verdict: { ...verdict, detail, ...(action && { action }) } };
 }
 
 async function readHealth(each: HostConfiguration): Promise<Health> {
@@ -113,7 +115,9 @@ async function readHealth(each: HostConfiguration): Promise<Health> {
     const text = `its data directory is in use by ${status.name}, and each configuration needs its own`;
     throw new SyncerError('CONFIG_INVALID', text);
   }
-  return 'gateway' in status ? gatewayHealth(status) : healthOf(status, options, Date.now());
+  if ('gateway' in status) return gatewayHealth(status);
+  const health = healthOf(status, options, Date.now());
+  return { ...health, verdict: withFileProblem(health.verdict, config.dataDir) };
 }
 
 /**
