@@ -57,8 +57,8 @@ export function isKubernetesObject(key: ByteString, value: Uint8Array): boolean 
   return key.startsWith(KUBERNETES_PREFIX) && CUSTOM_RESOURCE.test(head);
 }
 
-/** Reads the destination's `KUBERNETES_KEYS`, or else its first key under each prefix, which takes longer. */
-export async function hasKubernetesKeys(
+/** Reads only the destination's `KUBERNETES_KEYS`, which is cheap at any size. */
+export async function hasKnownKubernetesKey(
   client: EtcdClient,
   filter: KeyFilter,
   { serializable = false } = {},
@@ -68,6 +68,16 @@ export async function hasKubernetesKeys(
     const found = await unlessDenied(client.range({ key: fromByteString(key), serializable }));
     if (found?.kvs.length) return true;
   }
+  return false;
+}
+
+/** Reads the known keys, or else the destination's first key under each prefix, which takes longer. */
+export async function hasKubernetesKeys(
+  client: EtcdClient,
+  filter: KeyFilter,
+  { serializable = false } = {},
+): Promise<boolean> {
+  if (await hasKnownKubernetesKey(client, filter, { serializable })) return true;
   const registry = filter.map(KUBERNETES_PREFIX);
   for (const prefix of new Set([...(registry ? [registry] : []), ...filter.destinationPrefixes])) {
     const first = await unlessDenied(client.firstInRange({ ...keysUnder(prefix), serializable }));

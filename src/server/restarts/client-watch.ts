@@ -1,8 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import * as z from 'zod';
+import type { ByteString } from '../../base/model/bytes.ts';
+import type { Side } from '../../base/model/side.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
 import { probeClientTrust } from '../../client-apps/certificates/client-trust.ts';
 import type { Rejection } from '../../client-apps/certificates/rejection.ts';
-import { hasKubernetesKeys } from '../../client-apps/kubernetes.ts';
+import { hasKnownKubernetesKey, hasKubernetesKeys } from '../../client-apps/kubernetes.ts';
 import { APPLICATIONS } from '../../client-apps/survey/leased-keys.ts';
 import { surveyClients, surveyMirroredClients } from '../../client-apps/survey/survey.ts';
 import { readTokenKind, TOKEN_KINDS } from '../../client-apps/survey/tokens.ts';
@@ -11,20 +14,18 @@ import {
   type TokenTrial,
   tryPrimaryToken,
 } from '../../client-apps/survey/try-token.ts';
-import type { ByteString } from '../../base/model/bytes.ts';
-import { orAborted } from '../../base/util/or-aborted.ts';
 import { PairPoller } from '../../clusters/primary/pair-poller.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { modeFacts } from '../../config/mode-facts.ts';
 import type { Config } from '../../config/options.ts';
-import { failoverWith } from '../../promotion/options.ts';
-import { readStoredRevision } from '../../promotion/stored-revision.ts';
-import type { Restart } from '../../promotion/restarts.ts';
-import { effectOfSkip, type SkipStatus } from '../../status/skip-status.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
+import { failoverWith } from '../../promotion/options.ts';
+import type { Restart } from '../../promotion/restarts.ts';
+import { readStoredRevision } from '../../promotion/stored-revision.ts';
+import { effectOfSkip, type SkipStatus } from '../../status/skip-status.ts';
 import { type Evidence, evidenceFile } from '../../storage/data-dir/evidence-file.ts';
 import { hasLostSource, replicatedRevision } from '../status/figures.ts';
 import type { ServiceView } from '../status/probes/loss-watch.ts';
@@ -47,6 +48,7 @@ import { forecastMirrorSkip, forecastReplicaSkip } from './skip-forecast.ts';
 const LONG_OUTAGE_MS = 3_600_000;
 const TICK_MS = 1_000;
 const STORED_REVISION_MS = 2_000;
+const KUBERNETES_INTERVAL_MS = 5_000;
 const FIRST_INTERVAL_MS = 10_000;
 /** Below the five minutes after which an unused token expires, since a login is a raft entry. */
 const LAST_INTERVAL_MS = 240_000;
@@ -141,6 +143,8 @@ export class ClientWatch {
   #dueMs = 0;
   #surveys = 0;
   #trustDueMs = 0;
+  /** The last check for Kubernetes' keys, and the revision up to which there were none. */
+  #searched = { atMs: 0, revision: 0 };
 
   constructor(context: Context, service: ServiceView) {
     this.#context = context;
@@ -228,7 +232,9 @@ export class ClientWatch {
       this.#poller.disconnect();
       [this.#stage, this.#dueMs, this.#surveys, this.#trustDueMs] = [stageOf(status), 0, 0, 0];
     }
-    if (this.#stage === undefined || performance.now() < this.#dueMs) return;
+    if (this.#stage === undefined) return;
+    const revision = replicatedRevision(status);
+    if (performance.now() < this.#dueMs) return await this.#noticeKubernetes(revision, signal);
     await this.#followDirection(isReversedIn(status));
     const revisionGap = this.#gapIn(status);
     const survey = await this.#survey(revisionGap === 'high', signal).catch(
@@ -236,6 +242,7 @@ export class ClientWatch {
     );
     this.#dueMs = performance.now() + surveyDelayMs(this.#surveys, survey?.requests ?? 0);
     this.#surveys += 1;
+    if (survey !== undefined) this.#searched = { atMs: performance.now(), revision };
     const { clients, keys } = survey ?? this.#known ?? { clients: UNEXAMINED, keys: 0 };
     const rejection = await this.#findRejection(signal);
     const tokenTrial = clients.tokenKind === 'jwt' ? await this.#tryToken(signal) : undefined;
@@ -243,6 +250,26 @@ export class ClientWatch {
     if (signal.aborted || isDeepStrictEqual(known, this.#known)) return;
     await this.#file.save(known);
     this.#known = known;
+  }
+
+  /**
+   * Kubernetes' data rules out a stored --skip-compaction, and the status must say so before an
+   * outage. The next survey can be minutes away, so new writes are followed by this cheap check.
+   */
+  async #noticeKubernetes(revision: number, signal: AbortSignal): Promise<void> {
+    const [known, searched, atMs] = [this.#known, this.#searched, performance.now()];
+    if (!this.#context.config.skipCompaction || known?.clients.isKubernetes !== false) return;
+    if (revision === searched.revision || atMs < searched.atMs + KUBERNETES_INTERVAL_MS) return;
+    this.#searched = { ...searched, atMs };
+    const config = await this.#service.currentConfig();
+    const read = (client: EtcdClient): Promise<boolean> =>
+      hasKnownKubernetesKey(client, keyFilterOf(config));
+    if (await this.#poller.access(config).use(surveyedSide(config), read, signal)) {
+      const found = { ...known, clients: { ...known.clients, isKubernetes: true } };
+      await this.#file.save(found);
+      this.#known = found;
+    }
+    this.#searched = { atMs, revision };
   }
 
   /** A rejection describes the standby, so it ends when the clusters change roles. */
@@ -289,9 +316,7 @@ export class ClientWatch {
 
   async #survey(hasHighRevision: boolean, signal: AbortSignal): Promise<Survey> {
     const config = await this.#service.currentConfig();
-    const { forwardsLogins, sharesRevisions } = modeFacts(config);
-    const side = forwardsLogins ? 'source' : 'destination';
-    const rewritesKeys = !sharesRevisions && !hasHighRevision;
+    const rewritesKeys = !modeFacts(config).sharesRevisions && !hasHighRevision;
     const read = async (client: EtcdClient): Promise<Survey> => {
       const { requests, ...clients } = await readClients(client, config);
       return {
@@ -300,8 +325,12 @@ export class ClientWatch {
         keys: rewritesKeys ? await countMirroredKeys(client, config) : 0,
       };
     };
-    return await this.#poller.access(config).use(side, read, signal, TIMEOUT_MS);
+    return await this.#poller.access(config).use(surveyedSide(config), read, signal, TIMEOUT_MS);
   }
+}
+
+function surveyedSide(config: Config): Side {
+  return modeFacts(config).forwardsLogins ? 'source' : 'destination';
 }
 
 /** Names the direction while a survey makes sense. ZooKeeper's clients all have to be changed anyway. */

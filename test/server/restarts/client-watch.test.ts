@@ -3,11 +3,13 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
-import { probeClientTrust } from '../../../src/client-apps/certificates/client-trust.ts';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
+import { probeClientTrust } from '../../../src/client-apps/certificates/client-trust.ts';
+import { PairAccess } from '../../../src/clusters/primary/pair-access.ts';
 import type { Context } from '../../../src/config/context.ts';
 import { loadConfig } from '../../../src/config/load.ts';
+import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { storeRevision } from '../../../src/promotion/stored-revision.ts';
 import { ClientWatch, clientsFile, UNEXAMINED } from '../../../src/server/restarts/client-watch.ts';
 import { EMPTY_STATUS } from '../../../src/server/status/build-status.ts';
@@ -42,7 +44,8 @@ test('a rejection outlasts a failed test, but not a change of direction', async 
   let switchover = { count: 0, reversed: false };
   const destination = { revision_state: 'high' };
   const watch = new ClientWatch(context, {
-    facts: () => ({ phase: 'replicating', source: {}, destination, switchover }) as Status,
+    facts: () =>
+      ({ phase: 'replicating', source: {}, positions: {}, destination, switchover }) as Status,
     currentConfig: () => Promise.reject(new Error('unavailable')),
   });
   await using _polling = await watch.start();
@@ -79,3 +82,51 @@ test.each(['mirror', 'replica'])("a %s's forecast counts a dead primary's lead",
   await until(() => forecast() > 50_000, 'the stored revision');
   expect(forecast()).toBeLessThan(200_000);
 });
+
+test.each(['mirror', 'replica'])(
+  "a %s with skip-compaction notices Kubernetes' arrival between surveys, and reads nothing at rest",
+  async mode => {
+    const context = newContext();
+    const endpoints = { sourceEndpoints: [], destEndpoints: [] };
+    const config = {
+      ...context.config,
+      ...endpoints,
+      mode,
+      skipCompaction: true,
+    } as Context['config'];
+    const stored = new Set<string>();
+    const range = vi.fn(async ({ key }: { key: Uint8Array }) => ({
+      kvs: stored.has(Buffer.from(key).toString()) ? [{ key, value: key }] : [],
+    }));
+    // The survey takes so many requests that the next one is an hour away.
+    const survey = { clients: UNEXAMINED, keys: 0, requests: 36_000 };
+    vi.spyOn(PairAccess.prototype, 'use')
+      .mockResolvedValueOnce(survey)
+      .mockImplementation((_, request) => request({ range } as unknown as EtcdClient));
+    vi.useFakeTimers({ toFake: ['performance'] });
+    onTestFinished(() => void vi.useRealTimers().restoreAllMocks());
+    let [revision, polls] = [1, 0];
+    const facts = (): Status => {
+      polls += 1;
+      vi.advanceTimersByTime(10_000);
+      const position =
+        mode === 'replica'
+          ? { replica: {}, destination: { revision } }
+          : { positions: { source_revision: revision } };
+      const source = { cluster_id: 'a' };
+      return { ...EMPTY_STATUS, mode, phase: 'replicating', source, ...position } as Status;
+    };
+    const watch = new ClientWatch(
+      { ...context, config },
+      { facts, currentConfig: async () => config },
+    );
+    await using _polling = await watch.start();
+    await until(() => polls > 2, 'a poll at rest');
+    expect(range).not.toHaveBeenCalled();
+
+    stored.add('/registry/namespaces/default');
+    revision += 1;
+    await until(() => watch.clients.isKubernetes || polls > 8, 'later polls');
+    expect((await clientsFile(context).load())?.clients.isKubernetes).toBe(true);
+  },
+);
