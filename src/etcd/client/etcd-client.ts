@@ -93,7 +93,7 @@ export interface WatchStream extends StreamControl {
  * SOURCE_PERMISSION or SOURCE_REFUSED. TLS failures have a TLS_* code.
  */
 export class EtcdClient extends EtcdConnection {
-  /** The number of streams from `watch` that have not ended. */
+  /** The number of streams from `watch` and `watchBytes` that have not ended. */
   openWatches = 0;
   /** True if `range` reads what the member has applied so far, which needs no quorum. */
   isSerializable = false;
@@ -365,7 +365,14 @@ export class EtcdClient extends EtcdConnection {
   ): Promise<WatchStream> {
     const { compression: meter } = this;
     const responses = { maxBytes, meter, isGzip: meter?.isOn === true };
-    const call = await this.openStream('Watch/Watch', responses, listener);
+    const call = await this.openStream('Watch/Watch', responses, {
+      onMessage: message => listener.onMessage(message),
+      onEnd: error => {
+        this.openWatches -= 1;
+        listener.onEnd(error);
+      },
+    });
+    this.openWatches += 1;
     call.write(encode(pb.WatchRequest, createWatch(range)));
     return Object.assign(call, {
       requestProgress: () => call.write(encode(pb.WatchRequest, { progress_request: {} })),

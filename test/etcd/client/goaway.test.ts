@@ -87,6 +87,16 @@ describe.each([
     expect(both).toEqual([['message'], ['message']]);
   });
 
+  test("counts its open watches, which a rehearsal must not take for readers'", async () => {
+    const { endpoint, watches } = await startProxy(9);
+    using client = connect(endpoint);
+    const events = await watch(client);
+    await until(() => events.length === 1, 'the first message');
+    expect(client.openWatches).toBe(1);
+    for (const stream of watches) stream.close(constants.NGHTTP2_CANCEL);
+    await until(() => client.openWatches === 0, 'the end of the watch');
+  });
+
   test('keeps an accepted watch open', async () => {
     const { endpoint, watches } = await startProxy(3);
     using client = connect(endpoint);
