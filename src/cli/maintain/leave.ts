@@ -52,6 +52,11 @@ export function leaveCommand(parent: Command): void {
 }
 
 async function leaveSourceOnly(config: Config, flags: Flags): Promise<Reported> {
+  // The data directory may still record a learner from an earlier --source=raft.
+  if (config.source !== 'raft' && (await config.dataDir.identity.read()) === undefined)
+    return printChange(flags, { changed: false }, () => [
+      `--source=${config.source} adds no learner, so there is none to remove.`,
+    ]);
   const { memberId, wasMember, note } = await leaveSource(commandContext(config));
   const id = memberId.toString(16);
   // These name no role, because after a failover the learner's cluster is no longer the primary.

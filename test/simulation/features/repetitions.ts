@@ -111,6 +111,28 @@ feature(
     changesNothing('failback --yes'),
   ],
 );
+feature(
+  'failback-in-rehearsal',
+  'a completed failback cannot be aborted, and does not answer for one during a rehearsal',
+  ['replica'],
+  [
+    quiet,
+    quietly('promote'),
+    changes('failback --yes'),
+    fails('failback --abort', 'FAILBACK_REFUSED'),
+    untilSwitchable,
+    changes(REHEARSE),
+    fails('failback --yes', 'FAILBACK_REFUSED', 'rehearse --end'),
+    changes(END_REHEARSAL),
+    changesNothing('failback --yes'),
+  ],
+);
+feature(
+  'leave-without-learner',
+  'a watch has no learner to remove',
+  ['watch'],
+  [quiet, whileStopped(changesNothing('leave'))],
+);
 feature('repeated-upkeep', 'the commands for a stopped service can be repeated', MODES, [
   quiet,
   changesOnce('log-level debug'),

@@ -1,3 +1,4 @@
+import { isRehearsalOpen } from '../../../status/rehearsal-status.ts';
 import type { FailbackStatus } from '../../../status/switchover-status.ts';
 import type { Status } from '../status.ts';
 
@@ -27,8 +28,10 @@ export function hasOutcome({ step }: FailbackStatus): boolean {
   return step === 'completed' || step === 'rolled-back';
 }
 
-/** True if a failback is complete, and no promotion or switchover has followed. */
-export function hasFailedBack({ switchover, phase, source, primary_record }: Status): boolean {
+/** True if a failback is complete, and no promotion, switchover or open rehearsal has followed. */
+export function hasFailedBack(status: Status): boolean {
+  const { switchover, phase, source, primary_record } = status;
+  if (phase === 'rehearsing' || isRehearsalOpen(status)) return false;
   // A restart forgets the failback. But only a failback makes a promoted cluster the source.
   const isPromotedSource =
     primary_record?.cause === 'promotion' && primary_record.cluster_id === source.cluster_id;
