@@ -7,7 +7,7 @@ import { type GivenFlags, loadConfig } from '../../src/config/load.ts';
 /**
  * Parses `words` with a program that has `run` and a nested subcommand, and returns the options.
  */
-function parsed(words: readonly string[]): Record<string, unknown> {
+async function parsed(words: readonly string[]): Promise<Record<string, unknown>> {
   const program = new Command().exitOverride().configureOutput({ writeErr: () => undefined });
   let result = {};
   const captureOptions = (...args: readonly unknown[]): void => {
@@ -21,7 +21,7 @@ function parsed(words: readonly string[]): Record<string, unknown> {
     .option('--all')
     .option('--no-auth')
     .action(captureOptions);
-  program.parse(normalizeArgs(program, words), { from: 'user' });
+  await program.parseAsync(normalizeArgs(program, words), { from: 'user' });
   return result;
 }
 
@@ -38,41 +38,41 @@ test.each([
   ['--join=false --join', true],
   ['--join --join=false', false],
   ['', true],
-])('%j takes precedence over an environment variable set to true: %s', (words, expected) => {
-  const flags = parsed(['run', ...words.split(' ').filter(Boolean)]) as GivenFlags;
+])('%j takes precedence over an environment variable set to true: %s', async (words, expected) => {
+  const flags = (await parsed(['run', ...words.split(' ').filter(Boolean)])) as GivenFlags;
   expect(loadConfig(flags, { ETCD_SYNCER_JOIN: '1' }).join).toBe(expected);
 });
 
-test('a flag whose name starts with no- takes true or false like any other', () => {
-  expect(parsed(['run', '--no-dest-prefix=true'])).toEqual({ noDestPrefix: true });
-  expect(parsed(['run', '--no-dest-prefix=false'])).toEqual({ noDestPrefix: false });
+test('a flag whose name starts with no- takes true or false like any other', async () => {
+  expect(await parsed(['run', '--no-dest-prefix=true'])).toEqual({ noDestPrefix: true });
+  expect(await parsed(['run', '--no-dest-prefix=false'])).toEqual({ noDestPrefix: false });
 });
 
-test('a nested subcommand accepts boolean values, keeps its argument and parses no flags after --', () => {
-  expect(parsed(['outer', 'inner', '--all=true', 'x'])).toEqual({ all: true, auth: true });
-  expect(parsed(['outer', 'inner', '--no-auth=true'])).toEqual({ auth: false });
-  expect(parsed(['outer', 'inner', '--no-auth=false'])).toEqual({ auth: true });
-  expect(parsed(['outer', 'inner', '--', '--all=true'])).toEqual({ auth: true });
+test('a nested subcommand accepts boolean values, keeps its argument and parses no flags after --', async () => {
+  expect(await parsed(['outer', 'inner', '--all=true', 'x'])).toEqual({ all: true, auth: true });
+  expect(await parsed(['outer', 'inner', '--no-auth=true'])).toEqual({ auth: false });
+  expect(await parsed(['outer', 'inner', '--no-auth=false'])).toEqual({ auth: true });
+  expect(await parsed(['outer', 'inner', '--', '--all=true'])).toEqual({ auth: true });
 });
 
-test('rejects a value that is not a boolean, and leaves = in the value of another option alone', () => {
-  expect(() => parsed(['run', '--join=maybe'])).toThrow();
-  expect(parsed(['run', '--dest-user=a=true'])).toEqual({ destUser: 'a=true' });
+test('rejects a value that is not a boolean, and leaves = in the value of another option alone', async () => {
+  await expect(parsed(['run', '--join=maybe'])).rejects.toThrow();
+  expect(await parsed(['run', '--dest-user=a=true'])).toEqual({ destUser: 'a=true' });
   const refused = expect.objectContaining({ code: 'CONFIG_INVALID' });
   expect(() => loadConfig({}, { ETCD_SYNCER_JOIN: 'maybe' })).toThrow(refused);
 });
 
-test('accepts a single dash and _ in flag names as etcd does, without changing values', () => {
-  expect(parsed(['run', '-data-dir=a_b', '--dest_prefix=-c_d'])).toEqual({
+test('accepts a single dash and _ in flag names as etcd does, without changing values', async () => {
+  expect(await parsed(['run', '-data-dir=a_b', '--dest_prefix=-c_d'])).toEqual({
     dataDir: 'a_b',
     destPrefix: '-c_d',
   });
 });
 
-test('suggests the equivalent of an etcdctl flag, and does not print the value of an unknown flag', () => {
-  expect(() => parsed(['run', '--endpoints=a:2379'])).toThrow('--source-endpoints');
-  expect(() => parsed(['run', '--password=secret'])).toThrow('--dest-password-file');
-  expect(() => parsed(['run', '--pasword=secret'])).toThrow(/unknown option '--pasword'/);
+test('suggests the equivalent of an etcdctl flag, and does not print the value of an unknown flag', async () => {
+  await expect(parsed(['run', '--endpoints=a:2379'])).rejects.toThrow('--source-endpoints');
+  await expect(parsed(['run', '--password=secret'])).rejects.toThrow('--dest-password-file');
+  await expect(parsed(['run', '--pasword=secret'])).rejects.toThrow(/unknown option '--pasword'/);
 });
 
 test.each([

@@ -117,10 +117,10 @@ test.each<[Configuration, GivenFlags, string]>([
 });
 
 test('a warning says where the option was set', () => {
-  const config = fileWith('# comment\nname: x\n');
+  const config = fileWith('# comment\nlisten-peer-urls: http://127.0.0.1:1\n');
   expect(warningsOf('watch', { config }, { ETCD_SYNCER_JOIN: 'true' })).toEqual([
+    expect.stringContaining(`--listen-peer-urls (${config}:2:19) has no effect`),
     expect.stringContaining('--join (ETCD_SYNCER_JOIN) has no effect'),
-    expect.stringContaining(`--name (${config}:2:7) has no effect`),
   ]);
 });
 
@@ -150,7 +150,9 @@ test('warns about world-readable files that contain secrets', () => {
 });
 
 test('the report shows the origin of each value, and no password', () => {
-  const config = fileWith('source: watch\nlease-ttl-floor: 1m\nname: x\ndest-user: root:hunter2\n');
+  const config = fileWith(
+    'source: watch\nlease-ttl-floor: 1m\njoin: true\ndest-user: root:hunter2\n',
+  );
   const environment = { ETCD_SYNCER_PREFIX: 'a/,b/', ETCD_SYNCER_SOURCE_PASSWORD: 'hunter2' };
   const report = reportSettings(
     loadSettings({ config, sourceUser: 'ann' }, environment),
@@ -164,7 +166,7 @@ test('the report shows the origin of each value, and no password', () => {
     'dest-user': { value: 'root:********' },
     'dest-cert': { value: null, origin: 'default' },
     'data-dir': { value: 'etcd-syncer.data', origin: 'default' },
-    name: { value: 'x', ignored: true },
+    join: { value: true, ignored: true },
   });
   expect(report.map(({ name }) => name)).not.toContain('join');
   expect(JSON.stringify(report)).not.toContain('hunter2');

@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Metrics } from '../../../src/base/metrics.ts';
 import { exportMetrics } from '../../../src/server/status/export-metrics.ts';
+import { useFakeClock } from '../../kit/clock.ts';
 import { recorded } from './recorded-states.ts';
 
 test("an instance that no longer leads has none of the standby's gauges", async () => {
@@ -31,12 +32,10 @@ test.each([
 
 test("the dashboard's table gets the status's answers, and no age after a promotion", async () => {
   let { status, now } = recorded('replica', 'source-down');
-  const clock = vi.spyOn(Date, 'now').mockReturnValue(now);
+  useFakeClock();
+  vi.setSystemTime(now);
   const metrics = new Metrics();
-  onTestFinished(() => {
-    clock.mockRestore();
-    metrics.close();
-  });
+  onTestFinished(() => metrics.close());
   exportMetrics(metrics, () => status);
   const series = async () =>
     (await metrics.text()).match(/(?<=^etcd_syncer_)(primary_info|standby_age|can_fail).*/gm);

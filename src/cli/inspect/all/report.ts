@@ -61,7 +61,7 @@ function mergeBrokenFiles(rows: readonly Row[]): Row[] {
   const isFileOf = (service: Row, file: Row): boolean =>
     service.service === 'running' &&
     file.selector === `--name=${service.name}` &&
-    /^CONFIG_/.test(file.verdict.code ?? '') &&
+    ['CONFIG_FILE', 'CONFIG_INVALID'].includes(file.verdict.code ?? '') &&
     file.service === 'unknown';
   return rows.flatMap(row => {
     if (rows.some(service => isFileOf(service, row))) return [];
