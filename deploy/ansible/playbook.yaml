@@ -56,11 +56,12 @@
             labels: {pair: "{{ result.item }}"}
           {% endfor %}
 
-    - name: Wait until every verdict is good or a warning
-      ansible.builtin.command: etcd-syncer status --all
+    - name: Wait until each could fail over or restore
+      ansible.builtin.command: etcd-syncer status --all --json
       when: not ansible_check_mode
       register: status
-      until: status.rc in [0, 1]
+      # 1 is a warning, such as that of an archive whose key has not been tested yet.
+      until: status.rc in [0, 1] and status.stdout is not search('"can_[a-z_]+":.?"(no|unknown)"')
       retries: 60
       changed_when: false
       failed_when: status.rc not in [0, 1]

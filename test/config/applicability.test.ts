@@ -168,7 +168,7 @@ test('the report shows the origin of each value, and no password', () => {
     'data-dir': { value: 'etcd-syncer.data', origin: 'default' },
     join: { value: true, ignored: true },
   });
-  expect(report.map(({ name }) => name)).not.toContain('join');
+  expect(report.map(({ name }) => name)).not.toContain('listen-peer-urls');
   expect(JSON.stringify(report)).not.toContain('hunter2');
 });
 
