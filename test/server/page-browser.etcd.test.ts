@@ -153,8 +153,9 @@ test('the page gives the three answers in every state, and a phone breaks no tim
       expect(await textOf(browser, 'chart-lag')).toContain(`Lag${lag}`);
       const asOf = `document.querySelector('#data-detail time')?.dateTime`;
       const time = status.overview?.standby_data.as_of;
-      expect(await browser.evaluate(asOf)).toBe(time && formatTime(time));
-      if (time) expect(await textOf(browser, 'data-text')).toMatch(/^Up to date$| old$/);
+      if (time) expect(await browser.evaluate(asOf)).toBe(formatTime(time));
+      const hasAge = /^Up to date$| old$/.test(await textOf(browser, 'data-text'));
+      expect(hasAge, `${mode} ${state}`).toBe(time !== undefined);
       await browser.evaluate(`document.querySelector('details').open = true`);
       const broken = `[...document.querySelectorAll('time')].filter(time => time.getClientRects().length > 1).length`;
       expect(await browser.evaluate(broken), `${mode} ${state}`).toBe(0);
