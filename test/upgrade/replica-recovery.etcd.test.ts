@@ -119,7 +119,7 @@ for (const [name, skipped, releases] of firstVariant(SKIPS))
       expect(await destination.put(`${DATA}diverged`, 'promoted')).toBeGreaterThan(skipped);
       await sample.untilReadyFor('failback');
       const plan = await sample.operate(['failback', '--dry-run']);
-      expect(/watches\s+can\s+continue/.test(plan)).toBe(name === 'in-rounds');
+      expect(/to\s+correct\s+watchers/.test(plan)).toBe(name === 'in-rounds');
       await sample.perform('failback');
       expect(savedValues(sample)).toEqual(['old source']);
       await expectReplicating(sample, syncer, 1);
