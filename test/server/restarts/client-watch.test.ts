@@ -14,6 +14,7 @@ import { storeRevision } from '../../../src/promotion/stored-revision.ts';
 import { ClientWatch, clientsFile, UNEXAMINED } from '../../../src/server/restarts/client-watch.ts';
 import { EMPTY_STATUS } from '../../../src/server/status/build-status.ts';
 import type { Status } from '../../../src/server/status/status.ts';
+import { useFakeClock } from '../../kit/clock.ts';
 import { until } from '../../kit/until.ts';
 
 function newContext(): Context {
@@ -103,12 +104,11 @@ test.each(['mirror', 'replica'])(
     vi.spyOn(PairAccess.prototype, 'use')
       .mockResolvedValueOnce(survey)
       .mockImplementation((_, request) => request({ range } as unknown as EtcdClient));
-    vi.useFakeTimers({ toFake: ['performance'] });
-    onTestFinished(() => void vi.useRealTimers().restoreAllMocks());
+    onTestFinished(() => void vi.restoreAllMocks());
+    useFakeClock();
     let [revision, polls] = [1, 0];
     const facts = (): Status => {
       polls += 1;
-      vi.advanceTimersByTime(10_000);
       const position =
         mode === 'replica'
           ? { replica: {}, destination: { revision } }
@@ -121,12 +121,17 @@ test.each(['mirror', 'replica'])(
       { facts, currentConfig: async () => config },
     );
     await using _polling = await watch.start();
-    await until(() => polls > 2, 'a poll at rest');
+    const pollUntil = (isDone: () => boolean, what: string) =>
+      until(() => {
+        vi.advanceTimersByTime(10_000);
+        return isDone();
+      }, what);
+    await pollUntil(() => polls > 2, 'a poll at rest');
     expect(range).not.toHaveBeenCalled();
 
     stored.add('/registry/namespaces/default');
     revision += 1;
-    await until(() => watch.clients.isKubernetes || polls > 8, 'later polls');
+    await pollUntil(() => watch.clients.isKubernetes || polls > 8, 'later polls');
     expect((await clientsFile(context).load())?.clients.isKubernetes).toBe(true);
   },
 );
