@@ -45,8 +45,9 @@ export const gatewayReports =
     const { world } = stage;
     let text = '';
     for (const endMs = world.now + WAIT_MS; world.now < endMs; await world.sleep(1_000)) {
-      text = (await spawn(machineOf(stage, GATEWAY), 'status --json').ended).stdout;
-      if (text !== '' && condition(JSON.parse(text))) return JSON.parse(text);
+      const { exitCode, stdout } = await spawn(machineOf(stage, GATEWAY), 'status --json').ended;
+      text = stdout;
+      if (exitCode === 0 && condition(JSON.parse(text))) return JSON.parse(text);
     }
     throw new Error(`the gateway does not report ${condition}, but ${text}`);
   };
