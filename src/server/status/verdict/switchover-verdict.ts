@@ -1,6 +1,6 @@
 import { formatSeconds } from '../../../base/util/units.ts';
 import type { Assessment } from '../../../status/assessment.ts';
-import type { Status } from '../status.ts';
+import { configuredName, type Status } from '../status.ts';
 import { type ActiveSwitchover, SWITCHOVER_STEPS } from '../text/switchover-text.ts';
 
 /** A step that has no timeout counts as stuck after this long. It normally takes under a second. */
@@ -56,17 +56,20 @@ export function assessSwitchover({
 
 /** Describes a recent rollback, as a problem of otherwise healthy replication, until a later operation. */
 export function recentRollback(
-  { switchover, undo, source }: Status,
+  status: Status,
   nowMs: number,
 ): { readonly text: string; readonly action: string } | undefined {
+  const { switchover, undo, source } = status;
   if (switchover?.attempt?.step !== 'rolled-back') return undefined;
-  const { from, to, started_at, seconds = 0, error } = switchover.attempt;
+  const { from, started_at, seconds = 0, error } = switchover.attempt;
   const isOvertaken = [switchover.failback, undo].some(
     each => each && each.started_at > started_at,
   );
   if (isOvertaken || (switchover.count > 0 && ![from, '0'].includes(source.cluster_id)))
     return undefined;
   if (nowMs > Date.parse(started_at) + seconds * 1_000 + ROLLBACK_SHOWN_MS) return undefined;
+  // A standby that has been rebuilt since has another ID.
+  const to = configuredName('destination', status);
   return {
     text: error?.message ?? 'the switchover was rolled back',
     action: `Fix the cause, and run \`etcd-syncer switchover --to=${to}\` again.`,
