@@ -8,7 +8,7 @@ import type { PromotionRequest } from '../../promotion/types.ts';
 const AFFECTED_WATCHERS =
   'a watcher that has started or received a change while the standby was writable';
 
-export const RESTART_AFTER_UNDO = `once replication resumes, ${AFFECTED_WATCHERS} silently misses changes: restart those then`;
+export const RESTART_AFTER_UNDO = `once replication resumes, ${AFFECTED_WATCHERS} silently misses changes, so restart it then`;
 
 export const RESTART_AFTER_FAILOVER = `${AFFECTED_WATCHERS} keeps the test's writes, and misses the primary's from that time: restart those, proxies first`;
 
