@@ -40,7 +40,9 @@ describe('every file', () => {
 
   test.each(yamlFiles)('%s is YAML', path => expect(readYaml(path)).not.toEqual([]));
 
-  test.each(DEPLOY_FILES)('%s uses only existing `run` flags and environment variables', path => {
+  // The playbook's flags are those of `init`, to which guides/many-clusters passes them.
+  const runFiles = DEPLOY_FILES.filter(path => !path.includes('/ansible/'));
+  test.each(runFiles)('%s uses only existing `run` flags and environment variables', path => {
     const text = readText(path);
     // Only flags after `run` or in argument lists are checked, and only in the form --name=value,
     // which the flags of other programs do not use here.
