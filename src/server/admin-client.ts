@@ -79,8 +79,11 @@ export async function openRunning(config: AdminConfig, logger: Logger): Promise<
 }
 
 /** Returns a client for the admin socket, or undefined if it is unavailable. */
-export async function openSocket(dataDir: DataDir): Promise<RunningSyncer | undefined> {
-  if ((await httpListenOf(dataDir)) === undefined) return undefined;
+export async function openSocket(
+  dataDir: DataDir,
+  limit: Pick<AdminRequest, 'timeoutMs'> = {},
+): Promise<RunningSyncer | undefined> {
+  if ((await httpListenOf(dataDir, limit)) === undefined) return undefined;
   return {
     url: socketUrl(dataDir),
     call: request => sendToSocket(dataDir, request),
@@ -212,9 +215,12 @@ function isIntended({ dataDir, httpListen, isListenGiven }: AdminConfig, listen:
 }
 
 /** Returns the --http-listen of the process that serves the admin socket; undefined = the socket is unavailable. */
-async function httpListenOf(dataDir: DataDir): Promise<string | undefined> {
+async function httpListenOf(
+  dataDir: DataDir,
+  limit: Pick<AdminRequest, 'timeoutMs'> = {},
+): Promise<string | undefined> {
   try {
-    const response = await sendToSocket(dataDir, { path: HTTP_LISTEN_PATH });
+    const response = await sendToSocket(dataDir, { path: HTTP_LISTEN_PATH, ...limit });
     return (response as { listen: string }).listen;
   } catch (error) {
     const { cause } = toSyncerError(error);

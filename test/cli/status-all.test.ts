@@ -92,7 +92,7 @@ test('every configuration has a row with its own answer, and the worst one is th
   expect(alone.stderr).toContain(`exited at ${exit.at} with ${exit.code}: why.`);
 });
 
-test('a row says if its file no longer fits the service, and its commands have its name', async () => {
+test('a row says if its file no longer fits the service or its gateway is down, and its commands have its name', async () => {
   const { folder, status, add } = await newHost();
   const start = async (name: string, startedWith = name): Promise<string> => {
     const { dataDir, serve } = await add(name);
@@ -104,6 +104,11 @@ test('a row says if its file no longer fits the service, and its commands have i
   };
   const [edited, commented] = [await start('edited'), await start('commented')];
   await start('moved', 'gone');
+  appendFileSync(await start('typo'), 'prefix: [\n');
+  // Only the lock leads to a service whose file names no data directory.
+  await using _lock = await new DataDir(folder.path('typo.data')).lock();
+  await start('with-gateway');
+  mkdirSync(folder.path('with-gateway.data-gateway/gateway'), { recursive: true });
   const exit = {
     code: 'STANDBY_OTHER_SOURCE',
     message: 'run `etcd-syncer adopt`',
@@ -118,6 +123,8 @@ test('a row says if its file no longer fits the service, and its commands have i
     { detail: expect.stringContaining('`etcd-syncer adopt --name=dead`') },
     { state: 'warning', text: expect.stringContaining('since the service started: prefix') },
     { state: 'bad', text: expect.stringContaining('would not start again') },
+    { state: 'bad', action: expect.stringMatching(/typo\.yaml:\d/) },
+    { state: 'bad', text: expect.stringContaining('gateway on this host does not respond') },
   ]);
 });
 
@@ -135,4 +142,29 @@ test('it needs a configuration, refuses flags that select one, and watches for n
   await until(() => watching.stdout.includes('CONFIG_INVALID'), 'the first update');
   await add('late');
   await until(() => watching.stdout.includes('late: down'), 'the new configuration');
+});
+
+test('a gateway without a name has a row, unless its service has one', async () => {
+  const { folder, status, add } = await newHost();
+  writeFileSync(folder.path('gateway.yaml'), 'data-dir: gateway.data\n', { mode: 0o600 });
+  const texts = async (): Promise<string[]> => {
+    const { configurations }: Report = JSON.parse((await status('--all', '--json')).stdout);
+    return configurations.map(({ verdict }) => verdict.text);
+  };
+  expect(await texts()).toEqual(['The gateway is not running']);
+  await add('etcd-syncer');
+  expect(await texts()).toEqual(['etcd-syncer is not running']);
+});
+
+test("a changing command's result has the name of its configuration", async () => {
+  const { folder, add } = await newHost();
+  await (await add('orders')).serve({ level: 'info' });
+  for (const flag of ['--name=orders', `--config=${folder.path('orders.yaml')}`]) {
+    await using program = new Program(
+      ['log-level', 'info', '--json', flag],
+      servicesUnder(folder.dir),
+    );
+    await program.exited();
+    expect(JSON.parse(program.stdout)).toMatchObject({ changed: false, name: 'orders' });
+  }
 });

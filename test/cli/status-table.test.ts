@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { healthOf, type Row, reportOf, unknownHealth } from '../../src/cli/inspect/all/report.ts';
+import { healthOf, type Row, reportOf } from '../../src/cli/inspect/all/report.ts';
 import { formatTable } from '../../src/cli/inspect/all/table.ts';
 import type { ArchiveStatus } from '../../src/history/archive/status.ts';
 import { type RecordedState, recorded } from '../server/status/recorded-states.ts';
@@ -80,20 +80,4 @@ test('the verdict is the worst, and is not good while something is unchecked', (
   expect(stateOf([rowOf('a')])).toBe('good');
   expect(stateOf([rowOf('a')], 'A folder is closed.')).toBe('warning');
   expect(stateOf([rowOf('a', 'source-down'), rowOf('b', 'rehearsing'), rowOf('c')])).toBe('bad');
-});
-
-test('a running service whose file is broken has one row', () => {
-  const fault = {
-    service: 'unknown',
-    code: 'CONFIG_FILE',
-    text: '',
-    detail: 'Line 2.',
-    action: '',
-  } as const;
-  const file = { name: 'a', selector: '--name=a', ...unknownHealth(fault, undefined) };
-  const service = { ...rowOf('a'), selector: '--data-dir=/a' };
-  expect(reportOf([service, file, rowOf('b')], []).configurations).toMatchObject([
-    { service: 'running', verdict: { state: 'bad', detail: 'Line 2.' }, standby: service.standby },
-    { name: 'b', verdict: { state: 'good' } },
-  ]);
 });

@@ -9,6 +9,7 @@ import { configurationOf } from '../../config/configuration.ts';
 import type { Config } from '../../config/options.ts';
 import { startCommand } from '../../config/systemd.ts';
 import type { Verdict } from '../../status/assessment.ts';
+import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { lastErrorFile } from '../../storage/data-dir/last-error.ts';
 
 /* Explains why a service gives no status, from what its data directory has recorded. */
@@ -25,6 +26,11 @@ export const HUNG: Silence = {
   action: 'Its process may be frozen or overloaded. Read its log, and restart it if that lasts.',
 };
 
+export function closedTo(dataDir: DataDir, code: string | undefined): Silence {
+  const detail = `This user cannot read ${dataDir} (${code}).`;
+  return { service: 'unknown', detail, action: 'Run this command as root, or as its owner.' };
+}
+
 /** @param error why the request for the status has failed */
 export async function explainSilence(config: Config, error?: SyncerError): Promise<Silence> {
   if (hasTimedOut(error)) return HUNG;
@@ -34,8 +40,7 @@ export async function explainSilence(config: Config, error?: SyncerError): Promi
     // The service saves this file every minute, and when it stops.
     lastRun = (await unlessMissing(stat(dataDir.runningTime)))?.mtime;
   } catch (cause) {
-    const detail = `This user cannot read ${dataDir} (${systemCode(cause)}).`;
-    return { service: 'unknown', detail, action: "Run this command as the service's user." };
+    return closedTo(dataDir, systemCode(cause));
   }
   // Without a readable record, the log has the error.
   const last = await lastErrorFile(dataDir)

@@ -3,9 +3,9 @@ import { type Command, InvalidArgumentError } from 'commander';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { survey } from '../../storage/snapshot/survey.ts';
-import { type Backup, BACKUP_HELP, withBackup } from '../options/backup.ts';
+import { BACKUP_HELP, type Backup, withBackup } from '../options/backup.ts';
 import { acceptOptions, type Flags } from '../options/command-options.ts';
-import { printJson } from '../terminal/command-io.ts';
+import { printJson } from '../terminal/json.ts';
 import { formatReport, snapshotReport } from './snapshot-report.ts';
 
 const MAX_PREFIX_DEPTH = 16;

@@ -36,9 +36,9 @@ import {
   findRunning,
   interruptSignal,
   preferPlainLog,
-  printJson,
   stderrLogger,
 } from '../terminal/command-io.ts';
+import { printJson } from '../terminal/json.ts';
 import { columnsOf } from '../terminal/print.ts';
 import { runnable } from '../terminal/runnable.ts';
 import { drawPage } from '../terminal/screen.ts';

@@ -64,8 +64,6 @@ export function printResult(
   else print(process.stdout, text());
 }
 
-export { printJson };
-
 export function printNote(text: string): void {
   print(process.stderr, `note: ${runnable(text)}`.split('\n').map(printable));
 }

@@ -53,28 +53,7 @@ export interface Health {
 export function reportOf(rows: readonly Row[], unchecked: readonly string[]): Report {
   const has = (state: Verdict['state']): boolean => rows.some(row => row.verdict.state === state);
   const state = has('bad') ? 'bad' : has('warning') || unchecked.length > 0 ? 'warning' : 'good';
-  return { verdict: { state }, configurations: mergeBrokenFiles(rows), unchecked };
-}
-
-/** A file that was broken after its service started names no data directory, so both were found. */
-function mergeBrokenFiles(rows: readonly Row[]): Row[] {
-  const isFileOf = (service: Row, file: Row): boolean =>
-    service.service === 'running' &&
-    file.selector === `--name=${service.name}` &&
-    ['CONFIG_FILE', 'CONFIG_INVALID'].includes(file.verdict.code ?? '') &&
-    file.service === 'unknown';
-  return rows.flatMap(row => {
-    if (rows.some(service => isFileOf(service, row))) return [];
-    const file = rows.find(each => isFileOf(row, each));
-    if (file === undefined) return row;
-    const { text, action } = row.verdict;
-    const verdict = {
-      ...file.verdict,
-      text: `${text}. Its file is broken, so it would not start again`,
-      action: [action, 'Correct the file.'].filter(Boolean).join(' '),
-    };
-    return { ...row, verdict };
-  });
+  return { verdict: { state }, configurations: rows, unchecked };
 }
 
 export function gatewayHealth(status: GatewayStatus): Health {
@@ -98,9 +77,9 @@ export function healthOf(
   config: Config | undefined,
   nowMs: number,
 ): Health {
+  const { side: _, next_step: __, ...verdict } = status.verdict;
   if (status.mode === 'archive') {
     const endpoint = config?.sourceEndpoints[0];
-    const { side: _, next_step: __, ...verdict } = status.verdict;
     return {
       service: 'running',
       verdict,
@@ -112,7 +91,6 @@ export function healthOf(
   const { cluster } = overview.primary;
   // Only the summary's advice covers an outage, and only the whole verdict has the unmet conditions.
   const { action } = summaryOf(status).verdict;
-  const { side: _, next_step: __, ...verdict } = status.verdict;
   return {
     service: 'running',
     verdict: { ...verdict, ...(action && { action }) },

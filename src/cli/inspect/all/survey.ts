@@ -13,11 +13,12 @@ import type { ArchiveServiceStatus } from '../../../server/status/archive-servic
 import type { AssessedStatus } from '../../../server/status/status.ts';
 import { capitalize } from '../../../status/assessment.ts';
 import { DataDir } from '../../../storage/data-dir/data-dir.ts';
+import { isClosed } from '../../pair/find/access.ts';
 import { type HostConfiguration, listConfigurations } from '../../pair/find/find-options.ts';
 import { requireOwnDirectory } from '../../pair/own-directory.ts';
 import { openService } from '../../pair/own-service.ts';
-import { explainSilence, HUNG, type Silence } from '../silence.ts';
-import { withFileProblem } from './edits.ts';
+import { closedTo, explainSilence, HUNG, type Silence } from '../silence.ts';
+import { withHostProblems } from './problems.ts';
 import {
   gatewayHealth,
   type Health,
@@ -97,6 +98,8 @@ async function readHealth(each: HostConfiguration): Promise<Health> {
     throw new SyncerError('CONFIG_FILE', 'another user can change its file or data directory');
   const config = loadConfig(flags, {});
   const isGateway = role === 'gateway';
+  if (isGateway && isClosed(config.dataDir.gateway.path))
+    return silentHealth(closedTo(config.dataDir, 'EACCES'), each);
   if (!isGateway && flags.dataDir === undefined)
     await requireOwnDirectory(contextOf(config, QUIET), false);
   let status: ServiceStatus | GatewayStatus | undefined;
@@ -117,7 +120,7 @@ async function readHealth(each: HostConfiguration): Promise<Health> {
   }
   if ('gateway' in status) return gatewayHealth(status);
   const health = healthOf(status, options, Date.now());
-  return { ...health, verdict: withFileProblem(health.verdict, config.dataDir) };
+  return { ...health, verdict: await withHostProblems(health.verdict, config) };
 }
 
 /**

@@ -51,6 +51,11 @@ export function isMissing(path: string): boolean {
   return unlessAbsent(() => lstatSync(path, { throwIfNoEntry: false }) === undefined) === true;
 }
 
+/** True for a folder that the caller cannot enter, and that may exist. */
+export function isClosed(folder: string): boolean {
+  return !isMissing(folder) && !existsSync(`${folder}/.`);
+}
+
 /** Returns undefined if the path is missing, or closed to the caller. */
 export function unlessAbsent<T>(read: () => T): T | undefined {
   try {

@@ -1,12 +1,27 @@
+import { existsSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
 import { errorText, SyncerError } from '../../../base/errors/errors.ts';
 import { type GivenFlags, loadConfig } from '../../../config/load.ts';
-import { closedFolders, type FileRole, listNamedFiles, ownNameOf } from '../../../config/names.ts';
+import {
+  closedFolders,
+  configFolders,
+  type FileRole,
+  listNamedFiles,
+  ownNameOf,
+} from '../../../config/names.ts';
 import { type Config, environmentName, OPTIONS, type OptionName } from '../../../config/options.ts';
 import { OTHER_TARGET } from '../../../config/suggestions.ts';
-import { PACKAGED_CONFIG } from '../../../config/systemd.ts';
+import { GATEWAY_CONFIG, PACKAGED_CONFIG } from '../../../config/systemd.ts';
 import { DataDir } from '../../../storage/data-dir/data-dir.ts';
 import { isTrustedFile, realPathOf } from './access.ts';
-import { fileAt, findCandidates, hostFiles, isUnusedExample, otherFiles } from './candidates.ts';
+import {
+  fileAt,
+  findCandidates,
+  hostFiles,
+  isUnusedExample,
+  otherFiles,
+  wasRunWith,
+} from './candidates.ts';
 import {
   type Candidate,
   choose,
@@ -90,6 +105,7 @@ export function findOptions(search: Search): GivenFlags {
     return usesDefaults ? {} : optionsFor(dataDir, hostFiles(environment, packagedConfig), search);
   if (effect === 'starts' || (usesDefaults && effect === 'reads')) return {};
 
+  // Here a name can only be the default one, which selects the installation without a name.
   const all = findCandidates(environment, packagedConfig).filter(
     each => !(search.isPairOptional && isUnusedExample(each)) && !(name && each.name),
   );
@@ -121,27 +137,41 @@ export function listConfigurations(
   const candidates = findCandidates(environment, packagedConfig).filter(
     each => !isUnusedExample(each),
   );
-  const services = withoutCovered(candidates).map((each): HostConfiguration => {
-    const { name, kind, isTrusted, options } = each;
-    const isUsable = isTrusted || kind === 'service';
-    return {
-      name: name ?? (options && ownNameOf(options)),
-      selector: flagOf(each),
-      role: 'service',
-      flags: isUsable ? flagsOf(each, candidates, search) : undefined,
-      fault: describeCopy(each),
-      options,
-    };
-  });
+  // A file that was broken after its service started names no data directory. That service's row reports it.
+  const isBrokenInUse = ({ path, options }: Candidate): boolean =>
+    options === undefined &&
+    configFolders(environment).includes(dirname(path)) &&
+    candidates.some(each => each.kind === 'service' && each.options && wasRunWith(path, each.path));
+  const services = withoutCovered(candidates.filter(each => !isBrokenInUse(each))).map(
+    (each): HostConfiguration => {
+      const { name, kind, isTrusted, options } = each;
+      const isUsable = isTrusted || kind === 'service';
+      return {
+        name: name ?? (options && ownNameOf(options)),
+        selector: flagOf(each),
+        role: 'service',
+        flags: isUsable ? flagsOf(each, candidates, search) : undefined,
+        fault: describeCopy(each),
+        options,
+      };
+    },
+  );
+  const unnamed = configFolders(environment).map(folder => join(folder, basename(GATEWAY_CONFIG)));
+  const files = {
+    kit: listNamedFiles(environment, ['kit']),
+    gateway: [
+      ...listNamedFiles(environment, ['gateway']),
+      ...unnamed.filter(existsSync).map(path => ({ name: undefined, path })),
+    ],
+  };
+  const served = services.flatMap(({ name, options }) => [name, options?.name ?? name]);
   const others = (['kit', 'gateway'] as const).flatMap(role =>
-    listNamedFiles(environment, [role])
-      .filter(
-        ({ name }) => !services.some(each => each.name === name || each.options?.name === name),
-      )
+    files[role]
+      .filter(({ name }) => !served.includes(name))
       .map(({ name, path }): HostConfiguration => {
-        const { isTrusted, options } = fileAt(path);
-        const flags = isTrusted ? { config: path } : undefined;
-        return { name, selector: `--name=${name}`, role, flags, options };
+        const file = { ...fileAt(path), name };
+        const flags = file.isTrusted ? { config: path } : undefined;
+        return { name, selector: flagOf(file), role, flags, options: file.options };
       }),
   );
   const configurations = [...services, ...others].sort((a, b) =>

@@ -15,7 +15,7 @@ import type { SeenRevision } from '../../../promotion/types.ts';
 import { openSocket } from '../../../server/admin-client.ts';
 import { DataDir, GATEWAY_SOCKET } from '../../../storage/data-dir/data-dir.ts';
 import { addressesOf } from '../describe.ts';
-import { isMissing, isOwned } from './access.ts';
+import { isClosed, isMissing, isOwned } from './access.ts';
 import { fileAt, isExample, searchScope } from './candidates.ts';
 import { lockedFoldersWith } from './listening-sockets.ts';
 
@@ -23,6 +23,7 @@ import { lockedFoldersWith } from './listening-sockets.ts';
 
 /** A gateway answers from memory. One that hangs must not delay a failover. */
 const SEEN_TIMEOUT_MS = 250;
+const ALIVE_TIMEOUT_MS = 2_000;
 
 /**
  * Returns undefined if this host has no gateway for these options. Throws STATUS_UNREACHABLE if it
@@ -33,8 +34,7 @@ export async function fetchLocalGateway(
   environment: NodeJS.ProcessEnv,
 ): Promise<GatewayStatus | undefined> {
   const { dataDir } = config;
-  const named = namedGateways(environment, config.name).map(path => new DataDir(path));
-  const own = [dataDir, dataDir.suggestedForGateway, ...named].filter(hasGatewayFolder);
+  const own = ownDirectories(config, environment);
   for (const each of own) {
     const status = await fetchAt(each);
     if (status !== undefined) return status;
@@ -51,6 +51,24 @@ export async function fetchLocalGateway(
   const silent = hasUnit ? new DataDir(GATEWAY_DATA_DIR) : own[0];
   if (silent === undefined) return undefined;
   throw noGatewayError(silent);
+}
+
+/** Returns the folder of a gateway that has run for these options, unless one responds or cannot be asked. */
+export async function findSilentGateway(
+  config: Config,
+  environment: NodeJS.ProcessEnv,
+): Promise<DataDir | undefined> {
+  const own = ownDirectories(config, environment);
+  if (own.some(({ gateway }) => isClosed(gateway.path))) return undefined;
+  const answers = own.map(each => fetchAt(each, ALIVE_TIMEOUT_MS).catch(() => undefined));
+  return (await Promise.all(answers)).some(Boolean) ? undefined : own[0]?.gateway;
+}
+
+/** Returns the data directories that a gateway has used for these options, or that are closed to the caller. */
+function ownDirectories({ name, dataDir }: Config, environment: NodeJS.ProcessEnv): DataDir[] {
+  const named = namedGateways(environment, name).map(path => new DataDir(path));
+  const all = [dataDir, dataDir.suggestedForGateway, ...named];
+  return all.filter(({ gateway }) => !isMissing(gateway.path));
 }
 
 /**
@@ -97,11 +115,6 @@ export function noGatewayError(dataDir: DataDir): SyncerError {
   return new SyncerError('STATUS_UNREACHABLE', text);
 }
 
-/** Also true if the directory is closed to the caller. */
-function hasGatewayFolder({ gateway }: DataDir): boolean {
-  return !isMissing(gateway.path);
-}
-
 async function fetchOnly(
   paths: readonly string[],
   config: Config,
@@ -125,12 +138,9 @@ async function fetchAt(
   { gateway }: DataDir,
   timeoutMs?: number,
 ): Promise<GatewayStatus | undefined> {
-  using socket = await openSocket(gateway);
-  const status = await socket?.call({
-    path: '/status?fresh',
-    acceptsGateway: true,
-    ...(timeoutMs && { timeoutMs }),
-  });
+  const limit = timeoutMs ? { timeoutMs } : {};
+  using socket = await openSocket(gateway, limit);
+  const status = await socket?.call({ path: '/status?fresh', acceptsGateway: true, ...limit });
   return status as GatewayStatus | undefined;
 }
 
