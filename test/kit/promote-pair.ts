@@ -63,8 +63,10 @@ export class PromotePair {
   }
 }
 
-/** Parses the output of `promote --json`. */
+/** Parses the output of `promote --json`. Throws if that is an error in place of a report. */
 export function reportOf({ stdout, stderr }: Program, code: number | null): PromotionStatus {
-  if (stdout.trim() === '') throw new Error(`exit ${code}: ${stderr.slice(-3_000)}`);
-  return JSON.parse(stdout) as PromotionStatus;
+  const report = JSON.parse(stdout || '{}');
+  if (!('changed' in report || 'step' in report))
+    throw new Error(`exit ${code}: ${stderr.slice(-3_000)}`);
+  return report;
 }

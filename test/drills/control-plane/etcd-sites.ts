@@ -4,6 +4,7 @@ import { cleanEnvironment, EtcdCluster } from '../../kit/cluster.ts';
 import { clientFlags, type EtcdPki, memberTls, pairTls } from '../../kit/etcd-pki.ts';
 import { FaultLink } from '../../kit/fault-link.ts';
 import { outputOf, Program } from '../../kit/program.ts';
+import { reportOf } from '../../kit/promote-pair.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
 import { runCommand } from '../../kit/run-command.ts';
 import { snapshotsSent, switchOver } from '../../kit/switchover.ts';
@@ -115,8 +116,7 @@ export class EtcdSites {
   async #operate(command: string, args: readonly string[]): Promise<Promotion> {
     const program = new Program([command, '--json', ...this.#pair.operatorArgs, ...args]);
     const exitCode = await program.exited();
-    if (program.stdout === '') throw new Error(`${command} printed no report: ${program.stderr}`);
-    return { exitCode, status: JSON.parse(program.stdout) as PromotionStatus };
+    return { exitCode, status: reportOf(program, exitCode) };
   }
 
   /** Discards all of the source's past revisions, and returns the current one. */

@@ -35,8 +35,9 @@ async function check(
   ];
   await using program = new Program(['check', ...args, ...ports, '--json', ...more]);
   const code = await program.exited();
-  if (program.stdout === '') throw new Error(`no report, exit code ${code}:\n${program.stderr}`);
-  return { code, report: JSON.parse(program.stdout) as JsonReport };
+  const report = JSON.parse(program.stdout || '{}');
+  if (!('result' in report)) throw new Error(`no report, exit code ${code}:\n${program.stderr}`);
+  return { code, report };
 }
 
 /**
