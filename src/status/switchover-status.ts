@@ -8,6 +8,8 @@ export interface SwitchoverStatus {
   /** True if the cluster that is configured as the standby is now the source. */
   readonly reversed: boolean;
   readonly attempt?: SwitchoverAttempt;
+  /** Present if a switchover has been rolled back since the last reversal. It outlasts a restart. */
+  readonly rolled_back?: true;
   /** Present if a switchover is unfinished, but this process is not running it. */
   readonly pending?: true;
   /**
@@ -15,6 +17,8 @@ export interface SwitchoverStatus {
    * its virtual members until a failback.
    */
   readonly rollback_suspended?: true;
+  /** Present after a promotion while no failback is in progress. Under --ha, one instance cannot tell. */
+  readonly awaits_failback?: true;
   /** This process's latest failback. Once it is `seeding`, it counts as a switchover. */
   readonly failback?: FailbackStatus;
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { assessGoal, parseGoal } from '../../src/cli/switchover/goal.ts';
+import { assessGoal, findLastEnd, parseGoal } from '../../src/cli/switchover/goal.ts';
 import type { Status } from '../../src/server/status/status.ts';
 
 /** Replication from `ids[0]` to `ids[1]`. */
@@ -42,6 +42,25 @@ test('refuses while the primary is unknown, and an ID that does not name one clu
   expect(() => assessGoal('source', statusWith('source', { pending: true }))).toThrow('changing');
   expect(() => assessGoal('c', statusWith('source'))).toThrow('neither cluster');
   expect(() => assessGoal('a', statusWith('source', {}, ['a', 'a']))).toThrow('both clusters');
+});
+
+test('after a restart, only the records say how the last switchover ended', () => {
+  const endOf = (switchover: object, cause: string, phase = 'replicating') =>
+    findLastEnd({
+      ...statusWith('source', { count: 1, ...switchover }),
+      phase,
+      source: { cluster_id: 'a' },
+      primary_record: { cause, cluster_id: 'a' },
+    } as Status);
+  expect(endOf({}, 'switchover')).toEqual({ outcome: 'completed', from: 'b', to: 'a' });
+  expect(endOf({ rolled_back: true }, 'switchover')).toEqual({
+    outcome: 'rolled-back',
+    from: 'a',
+    to: 'b',
+  });
+  expect(endOf({}, 'promotion')).toBeUndefined();
+  expect(endOf({ pending: true }, 'switchover')).toBeUndefined();
+  expect(endOf({ rolled_back: true }, 'switchover', 'promoted')).toBeUndefined();
 });
 
 test('takes an ID in any spelling, but no role', () => {

@@ -10,8 +10,8 @@ import { createLogger } from '../../src/base/logger.ts';
 import { printable } from '../../src/base/util/printable.ts';
 import { shellQuote } from '../../src/base/util/shell-quote.ts';
 import { promotionText } from '../../src/cli/promote/report.ts';
-import type { PromotionStatus } from '../../src/promotion/types.ts';
 import { HeldAuthFiles } from '../../src/mirror/writer/auth/held-auth.ts';
+import type { PromotionStatus } from '../../src/promotion/types.ts';
 import { WaitingPromotion } from '../../src/replica/control/waiting-promotion.ts';
 import { HttpServer } from '../../src/server/http/server.ts';
 import { FINISH_REQUEST } from '../../src/server/operations/promotion-queue.ts';
@@ -76,4 +76,10 @@ test('auth held escapes names, and auth settle accepts the escaped form', async 
   const fields = (await output('auth', 'held', flag)).split('\t');
   expect(fields.slice(0, 3)).toEqual([ESCAPED, 'AUTH_HELD', `delete user ${ESCAPED}`]);
   expect(await output('auth', 'settle', ESCAPED, flag)).toBe(`${ESCAPED}: 1 settled.\n`);
+  expect(await output('auth', 'settle', ESCAPED, flag)).toContain('Nothing was changed');
+  new HeldAuthFiles(dataDir.heldAuth).hold(HELD);
+  for (const changed of [true, false])
+    expect(JSON.parse(await output('auth', 'settle', ESCAPED, flag, '--json')).changed).toBe(
+      changed,
+    );
 });

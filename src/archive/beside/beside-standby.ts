@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { isErrorCode, isUnreachable } from '../../base/errors/error-codes.ts';
 import { ErrorLog } from '../../base/errors/error-log.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
@@ -178,13 +179,16 @@ export class BesideStandby implements Companion {
     } catch (error) {
       if (!STANDBY_NEEDS_NONE.includes(toSyncerError(error).code)) throw error;
     }
-    if (!request.dryRun) await this.followRestored();
+    const hasConsent =
+      this.#archiver === undefined || existsSync(this.#context.config.dataDir.archiveConsent);
+    const asked_before = this.#isLogOutdated && hasConsent;
+    if (!request.dryRun && !asked_before) await this.followRestored();
     return {
       cluster_id: primary.clusterId.toString(16),
       reason: refusal.text,
       standby_unchanged: true,
       dry_run: request.dryRun,
-      asked_before: false,
+      asked_before,
     };
   }
 

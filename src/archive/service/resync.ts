@@ -43,8 +43,8 @@ export async function requestResync(
       'the primary shows no sign of a restore, and no running service has refused the archive: start the service and check its status, or add --force';
     throw new SyncerError('RESYNC_NOT_NEEDED', text);
   }
-  const asked_before = !refusal && existsSync(dataDir.resyncRequest.path);
   // If only the archive refuses, the recording is right and continues.
+  const asked_before = existsSync(refusal ? dataDir.archiveConsent : dataDir.resyncRequest.path);
   if (!dryRun && !asked_before)
     await (refusal ? consentToFollow(dataDir) : dataDir.resyncRequest.write(reason));
   return { cluster_id: clusterId.toString(16), reason, dry_run: dryRun, asked_before };

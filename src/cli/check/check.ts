@@ -32,7 +32,7 @@ import {
   validateCheckFlags,
 } from './flags.ts';
 import { readLogins } from './logins.ts';
-import { applyRepair, requireRepairAccess } from './repair.ts';
+import { applyRepair, hasRepaired, requireRepairAccess } from './repair.ts';
 import { type CheckOutcome, checkObject, checkText, EXIT_CODES } from './report.ts';
 import { CheckResumeFile } from './resume-file.ts';
 import { type CommonCheckOptions, checkSource } from './run.ts';
@@ -158,7 +158,7 @@ async function checkAll(config: Config, flags: CheckFlags): Promise<Reported> {
     archive?.hasStandby === false ? undefined : await check(config, flags).catch(keepArchive);
   const found = resultWith(standby ? resultOf(standby.report) : 'equal');
   process.exitCode = EXIT_CODES[found.result];
-  const changed = standby?.repair?.done !== undefined;
+  const changed = hasRepaired(standby?.repair?.done);
   const result = { ...(standby && checkObject(standby, flags.limit)), ...found, changed };
   return printChange(flags, result, () => {
     if (standby === undefined) return undefined;

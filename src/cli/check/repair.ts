@@ -28,16 +28,20 @@ const LIMITS = { steps: MAX_REPAIRS, slow: 10, bytes: 1024 * 1024 } as const;
  * is unreachable.
  */
 const TIMEOUT_MS = 60_000;
-const COUNTS = [
+const WRITE_COUNTS = [
   'puts',
   'deletes',
   'leases_granted',
   'leases_renewed',
   'leases_revoked',
   'auth',
-  'right',
-  'kept',
 ] as const;
+const COUNTS = [...WRITE_COUNTS, 'right', 'kept'] as const;
+
+/** The service may find every step of a plan unnecessary, or leave it to another writer. */
+export function hasRepaired(done: RepairResponse | undefined): boolean {
+  return done !== undefined && WRITE_COUNTS.some(name => done[name] > 0);
+}
 
 /**
  * Sends an empty repair request, to fail before the comparison if no running etcd-syncer would

@@ -3,6 +3,7 @@ import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { FAILBACK_PATHS } from '../../server/operations/api.ts';
+import { situationOf } from '../../server/status/situation.ts';
 import { configuredName } from '../../server/status/status.ts';
 import {
   failbackOf,
@@ -53,8 +54,8 @@ has stopped since the promotion, start it with --after-promote. If a failback is
 it, and it can be repeated at any point. In mirror mode, it also works without the service: it then saves
 the old primary in --data-dir, and the service overwrites that cluster once it is started.
 
-Exit code 0: done, ready in a dry run, or rolled back by --abort; 3: not ready, refused or rolled back, with
-the reason in the output.`;
+Exit code 0: done, ready in a dry run, or none is left after --abort; 3: not ready, refused or rolled back,
+with the reason in the output.`;
 
 const CONTINUES =
   'the failback continues in the service: repeat this command to follow it, or run `etcd-syncer failback --abort`, which rolls it back until the overwrite begins';
@@ -106,7 +107,9 @@ export function failbackCommand(parent: Command): void {
     // A repeated command has no plan.
     const initialCluster = (plan?.old_source ?? after?.replica)?.initial_cluster;
     const standby = after && configuredName('destination', after);
-    const wanted = flags.abort === true ? ['rolled-back'] : ['ready', 'prepared', 'completed'];
+    const wanted = flags.abort
+      ? ['rolled-back', 'not-running']
+      : ['ready', 'prepared', 'completed'];
     if (!wanted.includes(outcome)) process.exitCode = EXIT_NOT_DONE;
     return printChange(flags, result, () =>
       outcome === 'completed' && !result.failback
@@ -140,11 +143,7 @@ class FailbackCommand {
     const latest = failbackOf(status);
     if (!this.#handsOver && status.ha?.role === 'passive')
       throw new SyncerError('FAILBACK_REFUSED', describeActiveInstance(status.ha));
-    // A mirror's failback may be running on another host, so only the clusters can tell.
-    if (this.#flags.abort === true)
-      return !this.#handsOver && latest?.step === 'rolled-back'
-        ? { changed: false, outcome: 'rolled-back', failback: latest }
-        : await this.#abort();
+    if (this.#flags.abort === true) return await this.#abort(latest);
     if (!this.#handsOver && hasFailedBack(status))
       return { changed: false, outcome: 'completed', failback: latest };
     if (this.#flags.dryRun === true) return await this.#start();
@@ -167,8 +166,13 @@ class FailbackCommand {
     }
   }
 
-  async #abort(): Promise<FailbackResult & Change> {
-    const { client, isInProcess } = this.#server;
+  async #abort(latest: FailbackStatus | undefined): Promise<FailbackResult & Change> {
+    const { client, isInProcess, status } = this.#server;
+    // A mirror's failback may be running on another host, so only the clusters can tell.
+    if (!this.#handsOver && latest?.step === 'rolled-back')
+      return { changed: false, outcome: 'rolled-back', failback: latest };
+    if (status.switchover?.awaits_failback && situationOf(status) === 'promoted')
+      return { changed: false, outcome: 'not-running' };
     const first = (await postAndWait(client, FAILBACK_PATHS.abort, {})) as FailbackStatus;
     if (!isInProcess)
       this.ifInterrupted = 'the rollback continues in the service: see `etcd-syncer status`';

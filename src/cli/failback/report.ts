@@ -24,7 +24,7 @@ export type Plan = FailbackCheck | MirrorFailbackPlan;
 /** The output of --json. */
 export interface FailbackResult {
   /** A failback that leaves the overwrite to replication ends as `prepared`, with the fields below. */
-  readonly outcome: 'ready' | 'not-ready' | 'prepared' | FailbackStatus['step'];
+  readonly outcome: 'ready' | 'not-ready' | 'not-running' | 'prepared' | FailbackStatus['step'];
   readonly plan?: Plan;
   readonly failback?: FailbackStatus | undefined;
   readonly saved?: SavedData | undefined;
@@ -134,6 +134,7 @@ export function endText(
   standby: Side = 'source',
 ): Text {
   const { failback, reversed, next_steps } = result;
+  if (result.outcome === 'not-running') return ['No failback is in progress.'];
   if (failback === undefined) return '';
   if (failback.step === 'rolled-back') return rollbackText(failback, reversed !== undefined);
   const { saved, warning } = failback;

@@ -23,6 +23,7 @@ import { follow, type Polled, type Polling } from '../service/follow.ts';
 import type { PromotionMethod } from './fence.ts';
 import { mayCloseRecord } from './last-chance.ts';
 import type { PromotionPrinter } from './promotion-printer.ts';
+import { orRecalled } from './recall.ts';
 import { awaitReceiving } from './rehearsal.ts';
 import { statusToReport } from './report.ts';
 
@@ -58,8 +59,8 @@ export function throughService(remote: Remote): PromotionMethod {
   return {
     mayCompleteCopy: !modeFacts(remote.service).leadsStandby,
     mayCloseRecord: mayCloseRecord(remote.service),
-    assess: request => assess(remote, request),
-    promote: request => promote(remote, request),
+    assess: request => orRecalled(remote, request, assess(remote, request)),
+    promote: request => orRecalled(remote, request, promote(remote, request)),
   };
 }
 

@@ -1,10 +1,12 @@
 import { InvalidArgumentError } from 'commander';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { SIDES, type Side } from '../../base/model/side.ts';
+import { situationOf } from '../../server/status/situation.ts';
 import { configuredName, type Status } from '../../server/status/status.ts';
 import { activeSwitchover } from '../../server/status/text/switchover-text.ts';
+import type { SwitchoverEnd } from './report.ts';
 
-/* Decides what `switchover --to` has left to do. Pure. */
+/* Decides what a repeated `switchover` has left to do. Pure. */
 
 type Facts = Pick<Status, 'switchover' | 'direction' | 'overview'>;
 
@@ -41,6 +43,26 @@ export function assessGoal(goal: string, status: Facts): 'reached' | 'approachin
     SIDES.find(each => configuredName(each, status) === goal) ??
     sideWithId(goal, [overview.source.cluster_id, overview.destination.cluster_id]);
   return side === overview.primary.cluster ? 'reached' : 'away';
+}
+
+/** Returns how the last switchover ended, unless that is unknown, or no longer describes the roles. */
+export function findLastEnd(status: Status): SwitchoverEnd | undefined {
+  const { switchover, primary_record: record, overview } = status;
+  const situation = situationOf(status);
+  if (switchover === undefined || ['changing', 'promoted', 'superseded'].includes(situation))
+    return undefined;
+  const { attempt, rolled_back, count } = switchover;
+  const [primary, standby] = [overview?.source.cluster_id, overview?.destination.cluster_id];
+  if (attempt?.step === 'completed' && !rolled_back && attempt.to === (primary ?? attempt.to))
+    return { outcome: 'completed', from: attempt.from, to: attempt.to };
+  if (attempt?.step === 'rolled-back' && rolled_back)
+    return { outcome: 'rolled-back', from: attempt.from, to: attempt.to };
+  // A restart forgets the attempt.
+  if (primary === undefined || standby === undefined) return undefined;
+  if (rolled_back) return { outcome: 'rolled-back', from: primary, to: standby };
+  // The count includes failbacks.
+  const isSwitched = count > 0 && record?.cause === 'switchover' && record.cluster_id === primary;
+  return isSwitched ? { outcome: 'completed', from: standby, to: primary } : undefined;
 }
 
 /** @param ids in the direction of replication */

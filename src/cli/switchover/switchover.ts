@@ -2,6 +2,7 @@ import { type Command, Option } from 'commander';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
 import { SWITCHOVER_PATHS } from '../../server/operations/api.ts';
+import { situationOf } from '../../server/status/situation.ts';
 import type { Status } from '../../server/status/status.ts';
 import {
   type ActiveSwitchover,
@@ -20,7 +21,7 @@ import { confirm } from '../terminal/confirm.ts';
 import { print } from '../terminal/print.ts';
 import { addVerbose } from '../terminal/verbose.ts';
 import { type Followed, followSwitchover } from './follow.ts';
-import { assessGoal, parseGoal } from './goal.ts';
+import { assessGoal, findLastEnd, parseGoal } from './goal.ts';
 import { alreadyPrimaryText, endText, planText, type SwitchoverEnd } from './report.ts';
 
 /*
@@ -45,8 +46,8 @@ Needs a running etcd-syncer with --mode=replica, and contacts it as \`promote\` 
 be repeated: it follows a switchover to that cluster, and changes nothing if that is the primary already. Without
 --to, each run swaps the roles. Ctrl-C rolls a switchover back until its point of no return.
 
-Exit code 0: the cluster is the primary, ready in a dry run, or rolled back by --abort; 3: not ready, refused or
-rolled back, with the reason in the output.`;
+Exit code 0: the cluster is the primary, ready in a dry run, or --abort has left the roles as they were; 3: not ready,
+refused or rolled back, with the reason in the output.`;
 
 interface SwitchoverFlags extends Flags {
   readonly to?: string;
@@ -59,6 +60,7 @@ type Result = Change &
   (
     | SwitchoverEnd
     | { readonly outcome: 'ready' | 'not-ready'; readonly plan: SwitchoverCheck }
+    | { readonly outcome: 'not-running' }
     | { readonly outcome: 'already-primary'; readonly to: string | undefined }
   );
 
@@ -92,10 +94,13 @@ export function switchoverCommand(parent: Command): void {
     preferPlainLog(flags);
     await using server = await openOperationServer(flags, 'switchover');
     const result = await switchOver(server.client, server.status, flags);
-    const wanted = flags.abort ? ['rolled-back'] : ['ready', 'completed', 'already-primary'];
+    const wanted = flags.abort
+      ? ['rolled-back', 'not-running']
+      : ['ready', 'completed', 'already-primary'];
     if (!wanted.includes(result.outcome)) process.exitCode = EXIT_NOT_DONE;
     return printChange(flags, { url: server.client.url, ...result }, () => {
       if (result.outcome === 'already-primary') return alreadyPrimaryText(result.to, server.status);
+      if (result.outcome === 'not-running') return ['No switchover is in progress.'];
       return 'from' in result ? endText(result) : '';
     });
   });
@@ -119,10 +124,13 @@ async function switchOver(
   if (flags.abort !== true && flags.force !== true)
     return await startOrFollow(running, switchover, flags);
   // A success of --abort must mean that the primary has stayed, and one of --force that it has not.
-  const outcome = flags.abort ? 'rolled-back' : 'completed';
-  if (switchover.attempt?.step !== outcome || switchover.pending || flags.to)
+  const end = findLastEnd(status);
+  const hasStayed = status.switchover?.count === 0 && situationOf(status) === 'following';
+  if (flags.abort && end === undefined && hasStayed)
+    return { changed: false, outcome: 'not-running' };
+  if (end?.outcome !== (flags.abort ? 'rolled-back' : 'completed') || flags.to)
     throw refused('no switchover is in progress');
-  return { changed: false, outcome, from: switchover.attempt.from, to: switchover.attempt.to };
+  return { changed: false, ...end };
 }
 
 /** Starts a switchover, or follows the one that a simultaneous command starts first. */

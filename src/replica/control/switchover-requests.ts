@@ -5,6 +5,7 @@ import type { SwitchoverApi } from '../../server/operations/api.ts';
 import type { SwitchoverCheck, SwitchoverStatus } from '../../status/switchover-status.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { switchoverRefused } from '../core/admission.ts';
+import { roleOf } from '../core/role.ts';
 import {
   describeCluster,
   describeNextStandby,
@@ -25,7 +26,7 @@ export class SwitchoverRequests implements SwitchoverApi {
 
   get status(): SwitchoverStatus {
     const { store, operations, state } = this.#controller;
-    const { count } = store.record;
+    const { count, rolledBack } = store.record;
     const { switchoverStatus: attempt, failbackStatus: failback } = operations;
     // The last step counts the switchover, and removes its record.
     const isCounted = attempt?.step === 'promoting' && store.record.pending === undefined;
@@ -36,7 +37,9 @@ export class SwitchoverRequests implements SwitchoverApi {
       ...(attempt && {
         attempt: { ...attempt, ...(attempt.seconds === undefined && { to_configured_as }) },
       }),
+      ...(rolledBack !== undefined && { rolled_back: true }),
       ...(state.switchover?.isRunning === false && { pending: true }),
+      ...(!state.ha && roleOf(state) === 'promoted' && { awaits_failback: true }),
       ...(failback && { failback }),
       ...(state.switchover?.rollback === 'suspended' && { rollback_suspended: true }),
     };

@@ -81,7 +81,7 @@ test('a cluster that was never seeded, or is no standby, is left alone', async (
   await expectRefusal('no virtual members', ...PROMOTE, `--standby-peers=${source.peerUrl}`);
   await expectRefusal('has no data', ...PROMOTE, `--standby-peers=${standby.peerUrl}`);
   const report = await succeed('release', `--source-peers=${source.peerUrl}`);
-  expect(report.virtual_members).toEqual([]);
+  expect(report).toMatchObject({ changed: false, virtual_members: [] });
   expect(await put(pair, 'first', source)).toBe(2);
   expect((await extraMembers(standby)).virtual).toBe(2);
 });
@@ -157,9 +157,13 @@ test.each(firstRelease(['3.5', '3.6', '3.7']))(
     const promote = [...PROMOTE, FEW_REVISIONS, ...files('standby-peer-'), ...client('dest-')];
     await expectRefusal('etcd-syncer release', ...promote, `--standby-peers=${source.peerUrl}`);
     const release = ['release', `--source-peers=${source.peerUrl}`, ...files('peer-')];
-    expect(await succeed(...release, '--dry-run')).toMatchObject({ released: false });
+    expect(await succeed(...release, '--dry-run')).toMatchObject({
+      changed: false,
+      released: false,
+    });
     const released = await succeed(...release, '--yes', `--standby-peers=${standby.peerUrl}`);
-    expect(released).toMatchObject({ released: true, warnings: [] });
+    expect(released).toMatchObject({ changed: true, released: true, warnings: [] });
+    expect(await succeed(...release, '--yes')).toMatchObject({ changed: false });
     await put(pair, 'after-release', source);
     syncer.start();
     expect((await untilOutcome(pair)).step).toBe('rolled-back');

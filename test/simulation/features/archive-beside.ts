@@ -7,7 +7,19 @@ import type { Stage } from '../world/stage.ts';
 import { feature } from './feature.ts';
 import { quiet, stopClients } from './steps/clients.ts';
 import { backUpPrimary, idOf, restore, type Side } from './steps/clusters.ts';
-import { ADOPT, exitsWith, FAILOVER, json, must, spawn, succeeds, UNDO } from './steps/commands.ts';
+import {
+  ADOPT,
+  changes,
+  changesNothing,
+  EXIT_REFUSED,
+  exitsWith,
+  FAILOVER,
+  json,
+  must,
+  spawn,
+  succeeds,
+  UNDO,
+} from './steps/commands.ts';
 import { given, times, wait } from './steps/flow.ts';
 import { put } from './steps/keys.ts';
 import { followOutput } from './steps/logs.ts';
@@ -71,6 +83,7 @@ feature(
     hasTimelines(2),
     hasNoLearner('b'),
     succeeds('check', 'The archive has passed'),
+    changes('check', false),
     undoPromotion,
     catchesUp,
     follows('a', 'raft'),
@@ -142,7 +155,13 @@ feature(
   'archive-resync',
   "a mirror's resync lets its archive follow a restored primary",
   ['mirror-archive'],
-  [losesWrites, whileStopped(must('resync')), catchesUp, follows('a', 'raft'), hasTimelines(2)],
+  [
+    losesWrites,
+    whileStopped(must('resync'), changesNothing('resync')),
+    catchesUp,
+    follows('a', 'raft'),
+    hasTimelines(2),
+  ],
   KEPT,
 );
 feature(
@@ -153,7 +172,7 @@ feature(
     losesWrites,
     must(ADOPT),
     untilRefused,
-    succeeds('resync --dry-run', 'Nothing was changed'),
+    changesNothing('resync --dry-run'),
     wait(10),
     untilRefused,
     succeeds('resync', 'The standby is left as it is'),
@@ -201,11 +220,16 @@ feature(
 );
 feature(
   'archive-check-unreachable',
-  'check does not call the archive foreign if neither cluster answers',
+  "check keeps the archive's result without the standby, and does not call it foreign if neither cluster answers",
   ['replica-archive'],
   [
-    kill('a'),
     kill('b'),
+    async stage => {
+      const { code, result, archive } = await json(serviceOf(stage), 'check', EXIT_REFUSED);
+      assert.match(code, /^(DEST|STANDBY)_UNREACHABLE$/);
+      assert.deepEqual([result, archive.result], ['unknown', 'equal']);
+    },
+    kill('a'),
     async stage => {
       const { process, ended } = spawn(serviceOf(stage), 'check');
       const output = followOutput(process);

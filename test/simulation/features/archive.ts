@@ -17,7 +17,7 @@ import { WITH_ARCHIVES } from '../world/situations.ts';
 import type { Stage } from '../world/stage.ts';
 import { feature, WHOLE_LOG } from './feature.ts';
 import { stopClients } from './steps/clients.ts';
-import { fails, must, succeeds } from './steps/commands.ts';
+import { changes, changesNothing, fails, must, succeeds } from './steps/commands.ts';
 import { given, keeping, times, until, wait } from './steps/flow.ts';
 import { type Machine, whileKilled, whileStopped } from './steps/machines.ts';
 import { firewall, TO_LEARNER, TO_PEER_PORT } from './steps/network.ts';
@@ -191,10 +191,12 @@ feature(
     stopClients,
     rebuild('primary', 'same ID'),
     wait(20),
-    must('resync'),
+    whileStopped(must('resync'), changesNothing('resync')),
     startAll,
     untilArchive(({ periods = [] }) => periods.length === 2),
     succeeds('restore --out=/restored.db', 'may have been emptied', '--timeline=1'),
+    changes('restore --out=/again.db'),
+    fails('restore --out=/again.db', 'SNAPSHOT_WRITE'),
   ],
   KEPT,
 );

@@ -30,6 +30,7 @@ import {
 } from './steps/clusters.ts';
 import {
   begin,
+  changes,
   END_REHEARSAL,
   EXIT_REFUSED,
   exitsWith,
@@ -682,7 +683,7 @@ feature(
     untilEqual,
     forceNewCluster('primary'),
     wait(3),
-    succeeds('resync --force'),
+    changes('resync --force'),
     putLeased('primary', 'after', 600, 2n),
     catchesUp,
     succeeds('check'),

@@ -1,35 +1,30 @@
 import assert from 'node:assert/strict';
-import { type Action, inTurn } from '../world/actions.ts';
 import { feature, MODES } from './feature.ts';
 import { quiet } from './steps/clients.ts';
 import { idOf } from './steps/clusters.ts';
 import {
   ADOPT,
   begin,
+  changes,
+  changesNothing,
+  changesOnce,
   END_REHEARSAL,
+  EXIT_REFUSED,
+  FAILOVER,
   fails,
   json,
-  type Line,
+  must,
   REHEARSE,
-  succeeds,
 } from './steps/commands.ts';
 import { BACKUP, saveBackup } from './steps/files.ts';
 import { wait } from './steps/flow.ts';
 import { has, put } from './steps/keys.ts';
-import { machineOf, restart, restartWith, serviceOf, whileStopped } from './steps/machines.ts';
+import { machineOf, restart, restartWith, whileStopped } from './steps/machines.ts';
 import { freeze, thaw } from './steps/power.ts';
 import { quietly, untilPrimary, untilRecorded, untilSwitchable } from './steps/reversals.ts';
 import { instancesOf, untilPromoted, untilReplicating, untilStatus } from './steps/status.ts';
 
 /* Commands that are run twice, as by a script that retries. */
-
-const changes =
-  (line: Line, expected = true): Action =>
-  async stage =>
-    assert.equal((await json(serviceOf(stage), line)).changed, expected, String(line));
-const changesNothing = (line: Line): Action =>
-  inTurn(changes(line, false), succeeds(line, /Nothing was (changed|written)/));
-const changesOnce = (line: Line): Action => inTurn(changes(line), changesNothing(line));
 
 const to = (goal: string): string => `switchover --to=${goal} --yes`;
 
@@ -57,6 +52,13 @@ feature(
     changesOnce(to('source')),
     untilStatus(({ switchover }) => switchover?.count === 2),
     untilPrimary('a'),
+    async stage => {
+      if (stage.world.services.length > 1) return;
+      await restart('s0')(stage);
+      await untilStatus(({ primary_record }) => primary_record?.cause === 'switchover')(stage);
+      await changesNothing('switchover --force --yes')(stage);
+      await fails('switchover --abort', 'SWITCHOVER_REFUSED')(stage);
+    },
   ],
 );
 feature(
@@ -66,6 +68,7 @@ feature(
   [
     quiet,
     untilSwitchable,
+    changesNothing('switchover --abort'),
     begin(to('destination')),
     untilRecorded('adopting'),
     freeze('b'),
@@ -75,6 +78,10 @@ feature(
     untilRecorded('rolling-back'),
     thaw('b'),
     untilStatus(({ switchover }) => switchover?.attempt?.step === 'rolled-back'),
+    changesNothing('switchover --abort'),
+    fails('switchover --force --yes', 'SWITCHOVER_REFUSED'),
+    restart('s0'),
+    untilSwitchable,
     changesNothing('switchover --abort'),
     fails('switchover --force --yes', 'SWITCHOVER_REFUSED'),
     untilPrimary('a'),
@@ -97,11 +104,15 @@ feature(
     changesNothing('promote'),
     restart('s0'),
     untilPromoted,
+    changesNothing('promote'),
+    changesNothing(`${FAILOVER} --fence-command=/absent`),
+    fails('promote --dry-run', EXIT_REFUSED, 'DEST_PROMOTED'),
     async stage => {
-      if (stage.world.setup.mode !== 'replica') return await changesNothing('promote')(stage);
-      await fails('promote', 'STANDBY_REMOVED')(stage);
+      if (stage.world.setup.mode !== 'replica') return;
+      await changesNothing('failback --abort')(stage);
+      await fails('switchover --abort', 'SWITCHOVER_REFUSED')(stage);
       await changesNothing(to('destination'))(stage);
-      return await fails(to('source'), 'SWITCHOVER_REFUSED', 'failback')(stage);
+      await fails(to('source'), 'SWITCHOVER_REFUSED', 'failback')(stage);
     },
     changesOnce('fence --stop-writes'),
     changesOnce('failback --yes'),
@@ -109,6 +120,25 @@ feature(
     untilReplicating,
     untilStatus(({ primary_record }) => primary_record?.cause === 'promotion'),
     changesNothing('failback --yes'),
+  ],
+);
+feature(
+  'promotion-after-return',
+  'a restarted service does not repeat a promotion that it cannot confirm, or that was overruled',
+  ['replica'],
+  [
+    quiet,
+    quietly('promote'),
+    freeze('b'),
+    restart('s0'),
+    untilPromoted,
+    fails('promote', 'STANDBY_REMOVED'),
+    thaw('b'),
+    must('promote --confirm-primary=<a> --accept-loss'),
+    restart('s0'),
+    untilPromoted,
+    fails('promote', EXIT_REFUSED),
+    must('promote --confirm-primary=<b> --accept-loss'),
   ],
 );
 feature(

@@ -4,7 +4,7 @@ import type { Action } from '../world/actions.ts';
 import { DATA_DIR } from '../world/setup.ts';
 import type { Stage } from '../world/stage.ts';
 import { feature } from './feature.ts';
-import { END_REHEARSAL, fails, succeeds } from './steps/commands.ts';
+import { changes, changesOnce, END_REHEARSAL, fails, succeeds } from './steps/commands.ts';
 import { refuseOnce } from './steps/files.ts';
 import { compact, fill, has, numbered, putAll, untilHas, type Values } from './steps/keys.ts';
 import { serviceOf, whileStopped } from './steps/machines.ts';
@@ -52,6 +52,7 @@ feature(
     replicate(REPLICATED),
     putAll('standby', TESTED, { shown: 'a' }),
     fails('check --repair', EXIT_DIFFERENT, `delete  ${TESTED}shown`),
+    changes('check --repair', false, EXIT_DIFFERENT),
     putAll('standby', TESTED, { later: 'b', limit: 'c' }),
     fails(
       REPAIR,
@@ -63,7 +64,7 @@ feature(
     ),
     has('standby', TESTED, { ...REPLICATED, later: 'b', limit: 'c' }),
     hasSaved({ shown: 'a' }),
-    succeeds(REPAIR),
+    changesOnce(REPAIR),
     has('standby', TESTED, REPLICATED),
     hasSaved({ shown: 'a' }, { later: 'b', limit: 'c' }),
   ],

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { required } from '../../../../src/base/util/required.ts';
-import type { Action } from '../../world/actions.ts';
+import { type Action, inTurn } from '../../world/actions.ts';
 import { stepsIn } from '../../world/advice.ts';
 import type { Outcome, Process } from '../../world/process.ts';
 import type { Service } from '../../world/service.ts';
@@ -96,6 +96,14 @@ export const fails =
   (line: Line, expected: Ending, ...mentions: Mention[]): Action =>
   stage =>
     run(serviceOf(stage), line, expected, ...mentions);
+
+export const changes =
+  (line: Line, expected = true, ending: Ending = 0): Action =>
+  async stage =>
+    assert.equal((await json(serviceOf(stage), line, ending)).changed, expected, String(line));
+export const changesNothing = (line: Line): Action =>
+  inTurn(changes(line, false), succeeds(line, /Nothing was (changed|written)/));
+export const changesOnce = (line: Line): Action => inTurn(changes(line), changesNothing(line));
 
 /** Starts a command without waiting for it. */
 export const begin =
