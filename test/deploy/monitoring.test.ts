@@ -132,6 +132,12 @@ describe('dashboard', () => {
         ).toEqual(expect.arrayContaining(['namespace', 'job', 'pair']));
   });
 
+  test('a legend tells the instances apart, unless its query combines them', () => {
+    for (const { expr, legendFormat } of dashboard.panels.slice(1).flatMap(each => each.targets))
+      if (!/^(sum|min|max|histogram_quantile)\b/.test(expr))
+        expect(legendFormat, expr).toContain('{{instance}}');
+  });
+
   test('panels do not overlap', () => {
     const taken = new Set<string>();
     for (const { title, gridPos } of dashboard.panels) {
