@@ -6,12 +6,12 @@ import { repeat } from '../../base/util/pause.ts';
 import { type Cluster, destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import { ownEndpoints } from '../../clusters/identity.ts';
 import type { Context } from '../../config/context.ts';
-import type { MemberList, MemberLists } from '../../status/member-list.ts';
 import type { AlarmName } from '../../etcd/alarms.ts';
 import { urlOf } from '../../etcd/client/endpoint-url.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { classifyAlarms } from '../../etcd/client/write-fence.ts';
+import type { MemberList, MemberLists } from '../../status/member-list.ts';
 import type { Listing, MemberNames } from '../../storage/data-dir/member-names.ts';
 import { statusIfAllowed } from '../guards/destination-health.ts';
 
@@ -54,9 +54,14 @@ export class MemberPoller {
   }
 
   get lists(): MemberLists {
+    const { config } = this.#context;
+    const servers = config.ensemble.length > 0 ? config.ensemble : config.sourceClientEndpoints;
     return {
-      source: this.#listAt(ownEndpoints('source', this.#context.config)),
-      destination: this.#listAt(ownEndpoints('dest', this.#context.config)),
+      source:
+        config.source === 'zookeeper'
+          ? { endpoints: servers.map(url => url.replace(/^\w+:\/\//, '')), members: [] }
+          : this.#listAt(ownEndpoints('source', config)),
+      destination: this.#listAt(ownEndpoints('dest', config)),
     };
   }
 

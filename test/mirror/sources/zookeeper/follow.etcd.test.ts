@@ -17,7 +17,11 @@ describe('a ZooKeeper ensemble', () => {
     await churn.end();
     await pair.syncer.caughtUp();
     await pair.waitUntilEqual();
-    const { zookeeper } = await pair.syncer.status();
+    const { zookeeper, overview } = await pair.syncer.status();
     expect(zookeeper).toMatchObject({ without_digest: 0, snapshots: 1 });
+    expect(overview?.source).toMatchObject({
+      name: `ZooKeeper at ${pair.ensemble.quorum}`,
+      members: [{ url: pair.ensemble.quorum, state: 'up' }],
+    });
   });
 });
