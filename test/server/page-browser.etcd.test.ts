@@ -119,6 +119,7 @@ test('the page shows the fields specific to each source and to replica mode', as
       6,
     ],
     [{ zookeeper: { way: 'client', ...counts } }, 'source', 'ZooKeeper client', 5],
+    [{ zookeeper: { way: 'client', ...counts } }, 'positions', 'primary0x', 5],
     [{ replica: { ...REPLICA, leading: true, members } }, 'destination', 'abcaway', 4],
   ] as const) {
     await browser.open(await serveExample(1, sections));

@@ -66,8 +66,11 @@ let lastVerdict = '';
 /** Empty for an installation without a name. */
 let serviceName = '';
 
-void repeat(showStatus, STATUS_MS);
-void repeat(showHistory, HISTORY_MS);
+// The first status tells whether this service has a history to chart.
+void showStatus().then(() => {
+  void repeat(showStatus, STATUS_MS);
+  void repeat(showHistory, HISTORY_MS);
+});
 document.addEventListener('visibilitychange', () => {
   if (!document.hidden) void showStatus();
 });

@@ -27,17 +27,17 @@ function renderPositions(status) {
     ['confirmed', 'at standby', confirmed, committed],
     ['checkpoint', 'saved at standby', checkpoint, 0],
   ];
+  const isZxid = status.source.kind === 'zookeeper';
   byId('positions').replaceChildren(
     ...rows.flatMap(([name, meaning, index, goal]) => {
       if (index === undefined || status.source.cluster_id === '0') return [];
       const label = node('span', '', name, node('small', '', meaning));
       // Subtracting zxids from different epochs does not give a number of transactions.
-      const isCount =
-        Math.floor(goal / 2 ** 32) === Math.floor(index / 2 ** 32) ||
-        status.source.kind !== 'zookeeper';
+      const isCount = !isZxid || Math.floor(goal / 2 ** 32) === Math.floor(index / 2 ** 32);
       const behind =
         goal > index && isCount ? node('small', 'behind', `−${count(goal - index)}`) : '';
-      return node('li', '', label, node('span', '', exact(index), behind));
+      const position = isZxid ? `0x${index.toString(16)}` : exact(index);
+      return node('li', '', label, node('span', '', position, behind));
     }),
   );
 }

@@ -13,7 +13,9 @@ export function ticks(max, units = [1]) {
   const unit = units.findLast(each => each <= rough) ?? 1;
   const power = 10 ** Math.floor(Math.log10(rough / unit));
   const factor = [1, 2, 5, 10].find(each => each * power * unit >= rough * (1 - 1e-9)) ?? 10;
-  const step = factor * power * unit;
+  const decimal = factor * power * unit;
+  // Steps of 50 s would give the labels 1.7 min and 2.5 min.
+  const step = units.find(each => each > unit && each > decimal && each < 2 * decimal) ?? decimal;
   const steps = Math.max(1, Math.ceil(max / step - 1e-9));
   return Array.from({ length: steps + 1 }, (_, i) => i * step);
 }
