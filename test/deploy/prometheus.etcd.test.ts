@@ -29,7 +29,7 @@ const expressions = readDashboard().panels.flatMap(({ title, targets }) =>
  * Panels that stay empty here, because the test has no snapshot in progress, errors, other
  * instances or TLS.
  */
-const EMPTY_PANELS = ['Bootstrap', 'Errors by code', 'Instances', 'Next certificate expiry'];
+const EMPTY_PANELS = ['Bootstrap', 'Errors by code', 'Instances', 'Certificate expiry'];
 /** Metrics that the pair of this test does not export. */
 const UNEXPORTED_METRICS = Object.entries(METRICS).flatMap(([name, { appliesTo }]) =>
   appliesTo.includes('raft') ? [] : [name],
