@@ -136,7 +136,8 @@ export function notesOnOldSource(status: OldSourceStatus): string[] {
     status.watchers === 'incomplete' &&
       'not all of those changes could be corrected for watchers, so restart any that may have seen them',
     save_error && `not saving: ${save_error}`,
-    stale_learner && `run \`etcdctl member remove ${stale_learner}\` there to remove the learner`,
+    stale_learner &&
+      `if it still lists the learner, run \`etcdctl member remove ${stale_learner}\` there`,
   ].flatMap(note => note || []);
 }
 

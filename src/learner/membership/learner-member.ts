@@ -281,7 +281,7 @@ function learnerMissing(
   { name, advertiseUrls: peerUrls, source, maxLearners = 1 }: FindLearnerOptions,
   [view]: readonly ClusterView[],
 ): SyncerError {
-  const [endpoints, members] = [source ? [source.endpoint] : [], view?.members ?? []];
+  const [endpoints, members] = [source ? [source.endpoint] : [], view?.members];
   const { text, details } = adviseAdding({ name, peerUrls, endpoints, members, maxLearners });
   const problem = "the primary has no member with this instance's peer URL";
   return new SyncerError('SEAT_MISSING', `${problem}; ${text}`, details);

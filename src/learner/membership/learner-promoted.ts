@@ -19,23 +19,19 @@ export async function promotedLearnerError(
 ): Promise<SyncerError> {
   // The source user may not be allowed to read those keys. The message then names no manager.
   const manager = source && (await detectManager(source).catch(() => undefined));
-  const cause =
-    manager === undefined
-      ? 'Either `member promote` was run, or a cluster manager such as k3s, RKE2 or an operator promotes every learner'
-      : `The primary appears to be managed by ${manager}`;
-  // Without a list, the slot is most likely free, because this learner has just left it.
+  const cause = manager
+    ? `The primary appears to be managed by ${manager}`
+    : 'Either `member promote` was run, or a manager such as k3s promotes every learner';
   const view =
     source && (await listMembers(source, { linearizable: false }).catch(() => undefined));
   const { text: advice, details } = adviseAdding({
     name: config.name,
     peerUrls: advertiseUrls(config),
     endpoints: ownEndpoints('source', config),
-    members: view?.members.filter(({ id }) => id !== memberId) ?? [],
+    // A grpc-proxy lists only itself, with cluster ID 0.
+    members: view?.clusterId ? view.members.filter(({ id }) => id !== memberId) : undefined,
     maxLearners: config.sourceMaxLearners,
   });
-  const next = details.command
-    ? `Once learners are no longer promoted, ${advice}`
-    : `Now ${advice}`;
-  const text = `learner ${memberId.toString(16)} was promoted to voter and has removed itself from the primary; --join will not add another. ${cause}. ${next}`;
+  const text = `learner ${memberId.toString(16)} was promoted to voter and has removed itself; --join will not add another. ${cause}. Prevent that; ${advice}`;
   return new SyncerError('SEAT_PROMOTED', text, details);
 }

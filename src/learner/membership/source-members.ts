@@ -45,26 +45,27 @@ function canonical(url: string): string {
   return URL.canParse(url) ? new URL(url).href : url;
 }
 
-export interface Addition {
+interface Addition {
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly endpoints: readonly string[];
-  /** The source's members. */
-  readonly members: readonly Member[];
+  /** The source's members; undefined if they could not be read. */
+  readonly members: readonly Member[] | undefined;
   readonly maxLearners: number;
 }
 
 /**
- * Says how to get a learner without --join. There is a command only if etcd would accept it. That
- * includes --endpoints, because etcdctl on this host may default to the standby.
+ * Says how to get a learner without --join. `details` has the command only if the source is known to
+ * have a free slot. It includes --endpoints, because etcdctl on this host may default to the standby.
  */
 export function adviseAdding(addition: Addition): { text: string; details: { command?: string } } {
   const { name, peerUrls, endpoints, members, maxLearners } = addition;
-  const occupant = describeOccupant(members, maxLearners);
-  if (occupant !== undefined) return { text: occupant, details: {} };
   const where = endpoints.length === 0 ? '' : ` --endpoints=${endpoints.join(',')}`;
   const command = `etcdctl member add ${name} --learner --peer-urls=${peerUrls.join(',')}${where}`;
-  return { text: `run: ${command}`, details: { command } };
+  const obstacle = members
+    ? describeOccupant(members, maxLearners)
+    : `check that the primary has a free learner slot, and run: ${command}`;
+  return { text: obstacle ?? `run: ${command}`, details: obstacle ? {} : { command } };
 }
 
 /** Returns undefined if the source has a free learner slot. */
