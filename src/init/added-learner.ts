@@ -1,4 +1,4 @@
-import { errorText, SyncerError } from '../base/errors/errors.ts';
+import { SyncerError } from '../base/errors/errors.ts';
 import type { Member } from '../base/model/changes.ts';
 import { isOwnHost } from '../base/net/own-host.ts';
 import { sourceCluster } from '../clusters/cluster.ts';
@@ -11,7 +11,7 @@ import { listMembers } from '../learner/membership/source-members.ts';
 import { isLoopback, isSecure } from './endpoints.ts';
 import { addedLearnerOf, type SourceFacts } from './facts.ts';
 import { isFree } from './host.ts';
-import { readNeighbors, reservedPorts } from './neighbors.ts';
+import { portsOf, readNeighbors } from './neighbors.ts';
 
 /* Finds the learner that `etcdctl member add --learner` has added for this host. */
 
@@ -20,15 +20,15 @@ export interface LearnerEvidence {
   readonly endpoints: readonly string[];
   /** The learner that the data directory has used. */
   readonly storedId: bigint | undefined;
-  /** Of the hosts in `members` and `endpoints`. */
+  /** Those hosts in `members` and `endpoints` that are this one. */
   readonly ownHosts: readonly string[];
   /** The ports that are in use, or that another configuration has. */
   readonly takenPorts: readonly number[];
-  /** The learners that the members have never heard from. */
+  /** The learners from which no member that serves its metrics has received anything. */
   readonly silentIds: readonly bigint[];
 }
 
-/** Returns undefined unless exactly one learner is unstarted, and can be meant only for this service. */
+/** Returns the data directory's own learner, or else the only unstarted one that can be meant for this service. */
 export function chooseAddedLearner(evidence: LearnerEvidence): Member | undefined {
   const { members, endpoints, storedId, ownHosts, takenPorts, silentIds } = evidence;
   const isHere = (urls: readonly string[]): boolean =>
@@ -48,8 +48,7 @@ export function chooseAddedLearner(evidence: LearnerEvidence): Member | undefine
 }
 
 /**
- * Returns its peer URLs. A read that fails rules every learner out: the command itself reports an
- * unreachable primary, and names a learner that is in its way.
+ * Returns its peer URLs. Throws if the primary or the data directory cannot be read.
  *
  * @param file the service's own configuration
  */
@@ -57,13 +56,7 @@ export async function findAddedLearner(
   context: Context,
   file: string,
 ): Promise<readonly string[] | undefined> {
-  try {
-    return chooseAddedLearner(await readEvidence(context, file))?.peerUrls;
-  } catch (error) {
-    if (!(error instanceof SyncerError)) throw error;
-    context.logger.debug({ reason: errorText(error) }, 'could not search for an added learner');
-    return undefined;
-  }
+  return chooseAddedLearner(await readEvidence(context, file))?.peerUrls;
 }
 
 async function readEvidence(context: Context, file: string): Promise<LearnerEvidence> {
@@ -79,14 +72,13 @@ async function readEvidence(context: Context, file: string): Promise<LearnerEvid
   for (const host of hostsOf([...members.flatMap(({ peerUrls }) => peerUrls), ...endpoints]))
     if (await isOwnHost(host)) ownHosts.push(host);
   const neighbors = readNeighbors(file, context.environment);
+  // A configuration that cannot be read may have any port.
   if (neighbors.warnings.length > 0) return { ...none, ownHosts };
-  const takenPorts = reservedPorts(neighbors);
+  const takenPorts = neighbors.files.flatMap(portsOf);
   for (const url of learners.flatMap(({ peerUrls }) => peerUrls)) {
     const [host = ''] = hostsOf([url]);
     if (!ownHosts.includes(host)) continue;
-    const owner = neighbors.files.find(each =>
-      reservedPorts({ ...neighbors, files: [each] }).includes(portOf(url)),
-    );
+    const owner = neighbors.files.find(each => portsOf(each).includes(portOf(url)));
     if (owner !== undefined)
       context.logger.warn(
         `not using the learner at ${url}, because ${owner.path} has its port. If it was meant for this service, add it again with another port`,

@@ -35,8 +35,19 @@ export async function writeCompanions(
   config: Config,
   files: NewFiles,
 ): Promise<Companions> {
+  const { out, flags, reserved, existing } = request;
   const dropIn = writeDropIn(request, settings, facts, files);
-  return { dropIn, ...(await writeFailoverFiles(request, facts, settings, config, files)) };
+  const kit = existing && (await findKit(out));
+  if (!('source' in facts))
+    return { dropIn, gateway: undefined, kit: kit ?? (await writeKit({ out, flags }, files)) };
+  if (!isPair(facts)) return { dropIn, gateway: undefined, kit: undefined };
+  const gateway = await writeGateway({ out, settings, config, facts, flags, reserved }, files);
+  const { sourcePeers, standbyPeers } = config;
+  const peerUrls = {
+    source: sourcePeers.length > 0 ? sourcePeers : peerUrlsOf(facts.source),
+    dest: standbyPeers.length > 0 ? standbyPeers : peerUrlsOf(facts.dest),
+  };
+  return { dropIn, gateway, kit: kit ?? (await writeKit({ out, flags, peerUrls }, files)) };
 }
 
 /** Returns the drop-in's path, if the unit needs one. */
@@ -53,24 +64,4 @@ function writeDropIn(
   const paths = { out, dropIn: dropInOf(unit) };
   const isNeeded = shareWithService(paths, settings, Object.values(identities), files, access);
   return isNeeded ? paths.dropIn : undefined;
-}
-
-async function writeFailoverFiles(
-  { out, flags, reserved, existing }: CompanionRequest,
-  facts: SourceFacts | CommonFacts,
-  settings: Settings,
-  config: Config,
-  files: NewFiles,
-): Promise<Omit<Companions, 'dropIn'>> {
-  const kit = existing && (await findKit(out));
-  if (!('source' in facts))
-    return { gateway: undefined, kit: kit ?? (await writeKit({ out, flags }, files)) };
-  if (!isPair(facts)) return { gateway: undefined, kit: undefined };
-  const gateway = await writeGateway({ out, settings, config, facts, flags, reserved }, files);
-  const { sourcePeers, standbyPeers } = config;
-  const peerUrls = {
-    source: sourcePeers.length > 0 ? sourcePeers : peerUrlsOf(facts.source),
-    dest: standbyPeers.length > 0 ? standbyPeers : peerUrlsOf(facts.dest),
-  };
-  return { gateway, kit: kit ?? (await writeKit({ out, flags, peerUrls }, files)) };
 }

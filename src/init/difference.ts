@@ -32,18 +32,15 @@ export function compareTexts(file: string, existing: string, requested: string):
     return [{ setting: 'contents', existing: HIDDEN_VALUE, requested: HIDDEN_VALUE }];
   const onlyIn = (text: string, other: string): [string, string][] =>
     directivesOf(text).filter(([name, value]) => !other.includes(`\n${name}=${value}\n`));
+  const [removed, added] = [onlyIn(existing, requested), onlyIn(requested, existing)];
   return [
-    ...onlyIn(existing, requested).map(([setting, value]) => ({
+    ...removed.map(([setting, value]) => ({
       setting,
-      existing: value,
+      existing: shown(setting, value),
       requested: null,
     })),
-    ...onlyIn(requested, existing).map(([setting, value]) => ({
-      setting,
-      existing: null,
-      requested: value,
-    })),
-  ].map(hideVariable);
+    ...added.map(([setting, value]) => ({ setting, existing: null, requested: value })),
+  ];
 }
 
 /** Returns the NAME=VALUE lines of a drop-in, or of a file of variables. */
@@ -51,11 +48,10 @@ export function directivesOf(text: string): [name: string, value: string][] {
   return [...text.matchAll(/^(\w+)=(.*)$/gm)].map(([, name = '', value = '']) => [name, value]);
 }
 
-/** The variables of `init` name a credential's file. One that the operator has added may be a password. */
-function hideVariable(difference: Difference): Difference {
-  const { setting, existing } = difference;
-  const isOwn =
-    existing?.includes('=/run/credentials/') ||
-    /^(LoadCredential|ReadWritePaths|EnvironmentFile)$/.test(setting);
-  return existing === null || isOwn ? difference : { ...difference, existing: HIDDEN_VALUE };
+/** The directives of `init` only name files. Any other is the operator's, and may hold a password. */
+function shown(directive: string, value: string): string {
+  const namesFile =
+    /^(LoadCredential|ReadWritePaths|EnvironmentFile)$/.test(directive) ||
+    /^\w+=\/run\/credentials\/\S+$/.test(value);
+  return namesFile ? value : HIDDEN_VALUE;
 }

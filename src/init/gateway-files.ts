@@ -32,6 +32,7 @@ import {
   type LoginFacts,
 } from './gateway-plan.ts';
 import { findFreePorts } from './host.ts';
+import { dataDirFor } from './naming.ts';
 import { exists, type NewFiles, readIfExists } from './new-files.ts';
 import { type InitFlags, OPTION_PREFIXES, roleOf, type Settings } from './request.ts';
 import { filesIn, shareWithService } from './service.ts';
@@ -99,12 +100,11 @@ export async function writeGateway(
 
   const port = await findFreePorts(LISTEN_HOST, portOf(config.listenAddr), 1, reserved);
   const unit = installedUnitOf(out, 'etcd-syncer-gateway');
-  // Also without systemd, since the suggested directory could be another name's.
-  const isPackaged = unit !== undefined || config.dataDir.path === `/var/lib/${unitOf(out)}`;
+  // The packaged path also without systemd, since the suggested directory could be another name's.
+  const packaged = unitOf(out, 'etcd-syncer-gateway');
+  const isPackaged = packaged && (unit || config.dataDir.path === dataDirFor(out));
   const gateway = {
-    dataDir: isPackaged
-      ? `/var/lib/${unitOf(out, 'etcd-syncer-gateway')}`
-      : config.dataDir.suggestedForGateway.path,
+    dataDir: isPackaged ? `/var/lib/${packaged}` : config.dataDir.suggestedForGateway.path,
     listenAddr: `${LISTEN_HOST}:${port}`,
     metricsAddr: request.flags.metricsAddr?.toString(),
     passwordFile: passwordFileOf(out),

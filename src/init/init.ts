@@ -30,10 +30,10 @@ import {
 import { dataDirFor, impliedName } from './naming.ts';
 import {
   type Neighbors,
+  portsOf,
   readNeighbors,
   refuseShared,
   refuseTakenAddress,
-  reservedPorts,
 } from './neighbors.ts';
 import { exists, isUntouchedSample, NewFiles } from './new-files.ts';
 import { type Plan, peerUrlsOf, plan } from './plan.ts';
@@ -60,8 +60,8 @@ export interface InitOptions extends Request {
   readonly findFault: (config: Config) => Promise<Fault | undefined>;
 }
 
-/** With what is known about this configuration's files, and about the host's others. */
-interface Placed extends InitOptions {
+/** The options, with what is known about this configuration's files and the host's others. */
+interface Attempt extends InitOptions {
   readonly neighbors: Neighbors;
   readonly reserved: readonly number[];
   /** Lines for the summary. */
@@ -122,24 +122,24 @@ export async function initialize(options: InitOptions): Promise<Outcome> {
   const neighbors = readNeighbors(out, environment);
   refuseShared({ ...config, dataDir }, neighbors);
   const reserved = [
-    ...reservedPorts(neighbors),
+    ...neighbors.files.flatMap(portsOf),
     ...(flags.metricsAddr ? [portOf(String(flags.metricsAddr))] : []),
   ];
   notes.push(...neighbors.warnings);
-  const placed = { ...options, neighbors, reserved, notes, requested: settings, existing };
+  const attempt = { ...options, neighbors, reserved, notes, requested: settings, existing };
   const isNewPair = given.checkpointPrefix === undefined && !exists(dataDir.identity.path);
   if (config.source === 'zookeeper') {
     const ensemble = { clusterId: await surveyEnsemble(context) };
     const dest = await surveyDestination(context, ensemble, isNewPair);
-    const host = await surveyHost(placed, config, given, NO_MEMBERS, dest);
+    const host = await surveyHost(attempt, config, given, NO_MEMBERS, dest);
     const facts = { given, config, dest, host, identities: clients };
-    if (existing) return await complete(placed, facts, existing.loaded, files);
-    return await writePlan(placed, facts, planZooKeeper(facts), files);
+    if (existing) return await complete(attempt, facts, existing.loaded, files);
+    return await writePlan(attempt, facts, planZooKeeper(facts), files);
   }
   const source = await surveySource(context);
-  const hasStandby = config.destEndpoints.length > 0;
-  const dest = hasStandby ? await surveyDestination(context, source, isNewPair) : undefined;
-  const host = await surveyHost(placed, config, given, source, dest ?? NO_MEMBERS);
+  const hasDest = config.destEndpoints.length > 0;
+  const dest = hasDest ? await surveyDestination(context, source, isNewPair) : undefined;
+  const host = await surveyHost(attempt, config, given, source, dest ?? NO_MEMBERS);
   const learnerUrls = source.hasStandby
     ? await findAddedLearner({ ...context, config: { ...config, dataDir } }, out)
     : undefined;
@@ -151,14 +151,14 @@ export async function initialize(options: InitOptions): Promise<Outcome> {
 
   if (existing) {
     const archive = config.archive === undefined ? undefined : await recallArchive(out, config);
-    return await complete(placed, { ...surveyed, identities, archive }, existing.loaded, files);
+    return await complete(attempt, { ...surveyed, identities, archive }, existing.loaded, files);
   }
   const facts = { ...surveyed, identities, archive: await prepareArchive(out, surveyed, files) };
-  return await writePlan(placed, facts, await findWorkingPlan(facts, options), files);
+  return await writePlan(attempt, facts, await findWorkingPlan(facts, options), files);
 }
 
 async function writePlan(
-  options: Placed,
+  options: Attempt,
   facts: SourceFacts | CommonFacts,
   chosen: Plan,
   files: NewFiles,
@@ -179,28 +179,16 @@ async function writePlan(
 
 /** Adds the files that an interrupted run has not written. It decides nothing again. */
 async function complete(
-  options: Placed,
+  options: Attempt,
   facts: SourceFacts | CommonFacts,
   loaded: LoadedConfig,
   files: NewFiles,
 ): Promise<Written> {
   options.validate(loaded);
-  const companions = await writeCompanions(
-    options,
-    facts,
-    settingsIn(loaded),
-    loaded.config,
-    files,
-  );
-  const described = { summary: options.notes, details: [] };
-  return {
-    kind: 'written',
-    facts,
-    plan: described,
-    text: undefined,
-    ...companions,
-    files: files.keep(),
-  };
+  const settings = settingsIn(loaded);
+  const companions = await writeCompanions(options, facts, settings, loaded.config, files);
+  const plan = { summary: options.notes, details: [] };
+  return { kind: 'written', facts, plan, text: undefined, ...companions, files: files.keep() };
 }
 
 /** A fault that both modes have does not count against replica mode. */
@@ -241,7 +229,7 @@ function chosenSettings({ choices }: Plan): Settings {
 }
 
 async function surveyHost(
-  { out, reserved }: Placed,
+  { out, reserved }: Attempt,
   config: Config,
   given: Settings,
   source: Reach,

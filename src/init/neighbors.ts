@@ -18,8 +18,13 @@ import { isUntouchedSample } from './new-files.ts';
 const SOURCE_KEY = /^source-(client-)?endpoints\s*:/m;
 const MAX_BYTES = 1024 * 1024;
 
+interface Neighbor {
+  readonly path: string;
+  readonly config: Config;
+}
+
 export interface Neighbors {
-  readonly files: readonly { readonly path: string; readonly config: Config }[];
+  readonly files: readonly Neighbor[];
   /** A sentence for each file or folder that could not be read. */
   readonly warnings: readonly string[];
 }
@@ -52,14 +57,9 @@ export function readNeighbors(out: string, environment: NodeJS.ProcessEnv): Neig
 }
 
 /** Ignores the addresses, since one may be a wildcard, or move to this host. */
-export function reservedPorts({ files }: Neighbors): number[] {
-  return files
-    .flatMap(({ path, config }) =>
-      isGatewayFile(path)
-        ? [config.listenAddr, config.metricsAddr ?? []].flat()
-        : listeners(config),
-    )
-    .map(portOf);
+export function portsOf({ path, config }: Neighbor): number[] {
+  const { listenAddr, metricsAddr = [] } = config;
+  return (isGatewayFile(path) ? [listenAddr, metricsAddr].flat() : listeners(config)).map(portOf);
 }
 
 /** Returns each host:port of a service. Forwarded writes arrive at the virtual members' ports. */

@@ -1,7 +1,10 @@
 import { expect, test } from 'vitest';
+import { createLogger } from '../../src/base/logger.ts';
 import type { Member } from '../../src/base/model/changes.ts';
+import { loadConfig } from '../../src/config/load.ts';
 import {
   chooseAddedLearner,
+  findAddedLearner,
   type LearnerEvidence,
   refuseUncertifiedLearner,
 } from '../../src/init/added-learner.ts';
@@ -63,6 +66,13 @@ test.each<[string, Partial<LearnerEvidence>, bigint | undefined]>([
     ...evidence,
   });
   expect(chosen?.id).toBe(id);
+});
+
+test('a search that fails is an error, and does not mean that there is no learner', async () => {
+  const flags = { sourceEndpoints: 'https://127.0.0.1:1', sourceCacert: '/nonexistent/ca.crt' };
+  const logger = createLogger({ level: 'silent', format: 'json' });
+  const context = { config: loadConfig(flags, {}), environment: {}, logger };
+  await expect(findAddedLearner(context, '/nonexistent/a.yaml')).rejects.toThrow('ca.crt');
 });
 
 function settingsFor(url: string, given: Case['given'] = {}): object {

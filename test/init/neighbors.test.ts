@@ -5,10 +5,10 @@ import { expect, onTestFinished, test } from 'vitest';
 import { type GivenFlags, loadConfig } from '../../src/config/load.ts';
 import { findFreePorts } from '../../src/init/host.ts';
 import {
+  portsOf,
   readNeighbors,
   refuseShared,
   refuseTakenAddress,
-  reservedPorts,
 } from '../../src/init/neighbors.ts';
 
 function setUp() {
@@ -19,7 +19,15 @@ function setUp() {
     writeFileSync(join(dir, file), ['source-endpoints: [http://a:2379]', ...lines].join('\n'));
   const read = () =>
     readNeighbors(join(dir, 'own.yaml'), { ETCD_SYNCER_SEARCH_ROOT: join(dir, 'named') });
-  return { dir, write, read, ports: () => reservedPorts(read()).sort((a, b) => a - b) };
+  return {
+    dir,
+    write,
+    read,
+    ports: () =>
+      read()
+        .files.flatMap(portsOf)
+        .sort((a, b) => a - b),
+  };
 }
 
 test('named configurations and the files beside --out reserve the ports that they would use', () => {

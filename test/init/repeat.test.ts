@@ -140,6 +140,12 @@ describe('a request differs', () => {
       '[Service]\n',
       '- Environment: (hidden)',
     ],
+    [
+      'init.conf',
+      '[Service]\nEnvironment=KEY=/run/credentials/%n/init-key PASSWORD=old\n',
+      '[Service]\n',
+      '- Environment: (hidden)',
+    ],
   ])('from another file, %s, without showing a secret', async (name, existing, wanted, diff) => {
     const path = temporaryFolder().put(name, existing);
     const { message } = await Promise.try(() => new NewFiles().write(path, wanted)).then(

@@ -13,7 +13,7 @@ const SEARCHING = ['run', 'bootstrap', 'preflight'];
 /** Gives a command that has no peer URLs those of its learner, which may have been added by hand. */
 export async function useOwnLearner(commander: Command): Promise<void> {
   const urls = await findLearnerUrls(commander).catch((error: unknown) => {
-    // The command itself reports options or files that cannot be read.
+    // The command itself reports the options, files or primary that cannot be read.
     if (!(error instanceof SyncerError)) throw error;
   });
   if (urls === undefined) return;
