@@ -4,6 +4,7 @@ import { appendFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'no
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { freePort, freePortRange } from '../kit/ports.ts';
+import type { Build } from '../kit/program.ts';
 import { enableAuth, PASSWORD, PKI, setUp } from './site.ts';
 
 type Site = Awaited<ReturnType<typeof setUp>>;
@@ -13,8 +14,8 @@ function stampsIn(dir: string, names = readdirSync(dir, { recursive: true, encod
   return names.map(name => [name, statSync(join(dir, name)).ctimeMs]);
 }
 
-async function initJson(site: Site, flags: readonly string[], variables = {}) {
-  await using program = site.start(['init', '--json', ...flags], variables);
+async function initJson(site: Site, flags: readonly string[], variables = {}, build: Build = {}) {
+  await using program = site.start(['init', '--json', ...flags], variables, build);
   const exit = await program.exited();
   expect(program.stdout + program.stderr).not.toMatch(/horse|PRIVATE KEY|AGE-SECRET/);
   return { exit, ...JSON.parse(program.stdout) };
@@ -118,7 +119,9 @@ test('simultaneous runs choose different ports', async () => {
   const site = await setUp();
   const flags = [...site.endpoints, '--source=watch'];
   const results = await Promise.all(
-    ['a', 'b', 'c'].map(name => initJson(site, [...flags, `--name=${name}`, `--prefix=/${name}/`])),
+    ['a', 'b', 'c'].map(name =>
+      initJson(site, [...flags, `--name=${name}`, `--prefix=/${name}/`], {}, { turn: 'shared' }),
+    ),
   );
   expect(results.map(({ changed }) => changed)).toEqual([true, true, true]);
   expect(new Set(results.map(({ http_listen }) => http_listen)).size).toBe(3);

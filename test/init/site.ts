@@ -9,7 +9,7 @@ import { type ClusterOptions, EtcdCluster } from '../kit/cluster.ts';
 import { createKubeadmFolder } from '../kit/etcd-pki.ts';
 import { servicesUnder } from '../kit/main-file.ts';
 import { freePort, freePortRange } from '../kit/ports.ts';
-import { Program } from '../kit/program.ts';
+import { type Build, Program } from '../kit/program.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { runCommand } from '../kit/run-command.ts';
 import { until } from '../kit/until.ts';
@@ -46,8 +46,12 @@ export async function setUp({
     await Promise.all([source, dest].map(cluster => cluster[Symbol.asyncDispose]()));
     rmSync(dir, { recursive: true });
   });
-  const start = (args: readonly string[], env = {}): Program =>
-    new Program(args, { ...servicesUnder(dir), ...env }, { launcher: ['env', '-C', dir] });
+  const start = (args: readonly string[], env = {}, build: Build = {}): Program =>
+    new Program(
+      args,
+      { ...servicesUnder(dir), ...env },
+      { ...build, launcher: ['env', '-C', dir] },
+    );
   const exec = async (args: readonly string[], env = {}) => {
     await using program = start(args, env);
     return { code: await program.exited(), output: program.stdout + program.stderr };

@@ -42,6 +42,14 @@ export async function freePortRange(count: number): Promise<number> {
  */
 const CLAIMS = `/tmp/etcd-syncer-ports-${process.getuid?.()}`;
 
+/**
+ * Returns a launcher for a command that briefly binds the program's default ports. It waits until no
+ * other test's does. Commands that are meant to run together can share their turn.
+ */
+export function inTurnForDefaultPorts(turn: 'exclusive' | 'shared' = 'exclusive'): string[] {
+  return ['flock', '--no-fork', `--${turn}`, `${CLAIMS}.lock`];
+}
+
 function claim(port: number): boolean {
   const file = join(CLAIMS, String(port));
   mkdirSync(CLAIMS, { recursive: true });

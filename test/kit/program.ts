@@ -2,10 +2,19 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { killOnExit } from './at-end.ts';
 import { MAIN, programEnvironment } from './main-file.ts';
+import { inTurnForDefaultPorts } from './ports.ts';
 import type { SyncerOptions } from './syncer.ts';
 
 /** How the program is started. The defaults are this checkout and this Node.js. */
-export type Build = Pick<SyncerOptions, 'main' | 'node' | 'launcher'>;
+export type Build = Pick<SyncerOptions, 'main' | 'node' | 'launcher'> & {
+  readonly turn?: 'shared';
+};
+
+/** `init` searches for free ports from the defaults on, and `preflight` tries those that it is given. */
+function bindsDefaultPorts([command, ...flags]: readonly string[]): boolean {
+  const hasOwn = flags.some(flag => /^--(listen-peer-urls|http-listen|config)=/.test(flag));
+  return command === 'init' || (command === 'preflight' && !hasOwn);
+}
 
 /**
  * One invocation of the compiled program, with any subcommand. For a restartable `run`, see Syncer.
@@ -24,7 +33,8 @@ export class Program {
     build: Build = {},
   ) {
     const { launcher = [], node = process.execPath, main = MAIN } = build;
-    const [program = '', ...rest] = [...launcher, node, main, ...args];
+    const turn = bindsDefaultPorts(args) ? inTurnForDefaultPorts(build.turn) : [];
+    const [program = '', ...rest] = [...turn, ...launcher, node, main, ...args];
     const child = spawn(program, rest, {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: programEnvironment(env),
