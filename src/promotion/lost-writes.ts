@@ -11,9 +11,10 @@ const REASONS: Readonly<Record<Loss, string>> = {
   known: 'the primary has accepted writes that the standby lacks',
   'cut-off': 'the primary kept serving clients after replication had stopped',
   unwatched: 'etcd-syncer has not been running for the whole outage',
+  kubernetes: "the standby has Kubernetes' data",
 };
 
-/** True if evidence of lost writes would change the request. A rehearsal loses none. */
+/** True if evidence of lost writes or of Kubernetes would change the request. A rehearsal loses no writes. */
 export function dependsOnLoss(request: PromotionRequest): boolean {
   const { skipCompaction = false, forcesSkipCompaction, acceptLoss, rehearsal } = request;
   return skipCompaction && acceptLoss && !forcesSkipCompaction && !rehearsal;
@@ -35,7 +36,8 @@ export function warnOfCompaction(
 ): PromotionIssue[] {
   if (compactsFor === undefined) return [];
   const flag = '--skip-compaction';
-  const remedy = dryRun ? `. To let watches continue anyway, add ${flag} to this command` : '';
+  const mayInsist = dryRun && compactsFor !== 'kubernetes';
+  const remedy = mayInsist ? `. To let watches continue anyway, add ${flag} to this command` : '';
   const tenants = mayHaveTenants ? '. Any other tenants of the standby lose their history too' : '';
   const text = `this failover compacts ${explainCompaction(compactsFor)}${tenants}${remedy}`;
   return [{ kind: 'accepted-cost', flag, text }];

@@ -1,10 +1,8 @@
 import type { PromotionIssue } from './issues.ts';
-import { kubernetesRefusal } from './skip-compaction.ts';
 import type { PromotionRequest } from './types.ts';
 
 /** A fact that is absent blocks nothing. */
 interface OptionFacts {
-  readonly isKubernetes?: boolean;
   readonly mayCompact?: boolean | undefined;
   /** How long raising a mirror's revision would take. */
   readonly bumpSeconds?: number;
@@ -13,13 +11,9 @@ interface OptionFacts {
 /** Returns what rules out a promotion's options. /status asks this about the stored ones. Pure. */
 export function findOptionBlockers(
   request: PromotionRequest,
-  { isKubernetes, mayCompact, bumpSeconds = 0 }: OptionFacts,
+  { mayCompact, bumpSeconds = 0 }: OptionFacts,
 ): PromotionIssue[] {
   const found: PromotionIssue[] = [];
-  if (request.skipCompaction && isKubernetes) {
-    const { code, message } = kubernetesRefusal(request);
-    found.push({ code, text: message });
-  }
   if (request.bumpMargin === undefined) return found;
   if (mayCompact === false) {
     const text =

@@ -1,7 +1,7 @@
-import type { LeaseReport } from '../client-apps/inherited-leases/report.ts';
 import type { PromotionStep } from '../base/model/promotion-step.ts';
 import { shellQuote } from '../base/util/shell-quote.ts';
 import { formatCount } from '../base/util/units.ts';
+import type { LeaseReport } from '../client-apps/inherited-leases/report.ts';
 import type { DifferingMember } from '../clusters/differing-members.ts';
 import type { NotServing } from '../clusters/serving.ts';
 import {
@@ -9,9 +9,9 @@ import {
   EXPLICIT_BUMP_LIMIT_SECONDS,
   LEASE_LIMIT_SECONDS,
 } from '../config/options/promotion.ts';
-import type { Restart } from './restarts.ts';
 import type { CopierStatus } from './copier-status.ts';
 import type { PromotionIssue } from './issues.ts';
+import type { Restart } from './restarts.ts';
 
 /*
  * The request and status of a promotion, which ends replication and makes the destination writable.
@@ -26,8 +26,9 @@ import type { PromotionIssue } from './issues.ts';
  * - `known`: the source has revisions that the standby lacks.
  * - `cut-off`: it was still serving after replication had stopped or fallen behind.
  * - `unwatched`: no process has observed the whole outage.
+ * - `kubernetes`: its API servers would keep even a moment's lost writes in their caches.
  */
-export type Loss = 'known' | 'cut-off' | 'unwatched';
+export type Loss = 'known' | 'cut-off' | 'unwatched' | 'kubernetes';
 
 /** The operator's options for a promotion. */
 export interface PromotionRequest {

@@ -4,15 +4,9 @@ import { required } from '../base/util/required.ts';
 import type { Context } from '../config/context.ts';
 import { hostsOf } from '../config/hosts.ts';
 import { ownNameOf } from '../config/names.ts';
-import { findOptionBlockers } from '../promotion/option-blockers.ts';
-import {
-  failoverWith,
-  inDirection,
-  type PromotionOptions,
-  storedOptions,
-} from '../promotion/options.ts';
+import { inDirection, type PromotionOptions, storedOptions } from '../promotion/options.ts';
 import type { PromotionStatus } from '../promotion/types.ts';
-import { blockedBy, type FailoverStatus } from '../status/failover-status.ts';
+import type { FailoverStatus } from '../status/failover-status.ts';
 import { afterConfirmation } from '../status/primary-status.ts';
 import { isRehearsalOpen } from '../status/rehearsal-status.ts';
 import { Saves } from '../storage/saves/saves.ts';
@@ -279,6 +273,7 @@ export class Server<M extends Mode = Mode> {
       probed,
       this.#clients.leadIn(probed),
       this.#loss.lossIn(facts),
+      this.#clients.clients,
     );
     const status = { ...probed, ...(compacts_for && { compacts_for }) };
     const current = this.#verdicts.verdictOf(status, nowMs);
@@ -355,11 +350,6 @@ export class Server<M extends Mode = Mode> {
   }
 
   get #failover(): FailoverStatus {
-    const { config } = this.#context;
-    const found = this.#activeAnswer.status ?? this.mode.failover;
-    if (found.answer === 'no') return found;
-    const { isKubernetes } = this.#clients.clients;
-    const [blocker] = findOptionBlockers(failoverWith(storedOptions(config)), { isKubernetes });
-    return blocker ? blockedBy({ code: blocker.code, message: blocker.text }) : found;
+    return this.#activeAnswer.status ?? this.mode.failover;
   }
 }

@@ -152,15 +152,15 @@ describe('a replica', () => {
   });
 });
 
-test("a mirror's stored option is refused for Kubernetes' data, before anything changes", async () => {
+test("for Kubernetes' data, a mirror's failover refuses the flag, and ignores the stored option", async () => {
   await using pair = await startPair(['--mode=mirror']);
   const { source, standby, syncer, command } = pair;
   await run(source, 'put /registry/namespaces/default 1');
-  expect(await command(['preflight', SKIP])).toContain('refuses skip-compaction');
+  expect(await command(['preflight', SKIP])).toContain('ignores skip-compaction');
   syncer.start([SKIP]);
   await syncer.caughtUp();
-  await syncer.until(({ failover }) => JSON.stringify(failover).includes(`${SKIP}=false`));
-  expect(await command(FAILOVER, 3)).toContain(`--accept-loss ${SKIP}=false`);
+  await syncer.until(({ compacts_for }) => compacts_for === 'kubernetes');
+  expect(await command(REHEARSE, 3)).toContain(`${SKIP}=false`);
   await syncer.kill();
   expect(await command([...FAILOVER, '--standby-only', SKIP], 3)).toContain(`${SKIP}=false`);
 
@@ -168,9 +168,9 @@ test("a mirror's stored option is refused for Kubernetes' data, before anything 
   await syncer.caughtUp();
   await command([...REHEARSE, `${SKIP}=false`]);
   await run(standby, 'put test 1');
-  expect(await command(FAILOVER, 3)).toContain(`--accept-loss ${SKIP}=false`);
+  expect(await command([...FAILOVER, SKIP], 3)).toContain(`--accept-loss ${SKIP}=false`);
   expect(await standby.etcdctl(['get', 'test'])).toBe('test\n1\n');
-  await command([...FAILOVER, `${SKIP}=false`]);
+  expect(await command(FAILOVER)).toContain('this failover compacts');
 });
 
 nightlyTest('variant')(
@@ -180,10 +180,10 @@ nightlyTest('variant')(
     const { source, syncer, command } = pair;
     await run(source, 'put /registry/namespaces/default 1', 'user add root:secret', 'auth enable');
     syncer.start([SKIP]);
-    await syncer.until(({ failover }) => JSON.stringify(failover).includes(`${SKIP}=false`));
+    await syncer.until(({ compacts_for }) => compacts_for === 'kubernetes');
     await source.members[0]?.stop('SIGKILL');
     await syncer.until(hasLostSource);
-    expect(await command(FAILOVER, 3)).toContain(`--accept-loss ${SKIP}=false`);
+    expect(await command([...FAILOVER, SKIP], 3)).toContain(`--accept-loss ${SKIP}=false`);
     await syncer.kill();
     expect(await command([...FAILOVER, '--standby-only', SKIP], 3)).toContain(`${SKIP}=false`);
   },

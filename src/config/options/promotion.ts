@@ -57,7 +57,7 @@ export const PROMOTION_OPTIONS = {
   },
   skipCompaction: {
     ...SWITCH,
-    help: "promote without compacting, so that watches continue; unless this is a flag of `promote`, a failover that is likely to lose writes still compacts; refused for Kubernetes' data",
+    help: "promote without compacting, so that watches continue; unless this is a flag of `promote`, a failover that is likely to lose writes, or finds Kubernetes' data, still compacts; otherwise refused for that data",
   },
   keepWatches: {
     ...SWITCH,

@@ -1,22 +1,16 @@
-import type { LeaseReport } from '../../client-apps/inherited-leases/report.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { required } from '../../base/util/required.ts';
 import { retry } from '../../base/util/retry.ts';
+import { readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { promotionOf, promotionRecordOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint, OpenedCheckpoint, Promoted } from '../../checkpoint/types.ts';
+import type { LeaseReport } from '../../client-apps/inherited-leases/report.ts';
 import type { Context, RunContext } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { PromotionIssue } from '../../promotion/issues.ts';
 import { dependsOnLoss } from '../../promotion/lost-writes.ts';
-import type { Promotion } from '../../server/operations/promotion-queue.ts';
-import {
-  isSameGrace,
-  type PromotionFindings,
-  PromotionRun,
-  type PromotionSteps,
-  type Step,
-} from '../../server/operations/promotion-run.ts';
 import { readSourceRevision } from '../../promotion/source-revision.ts';
 import { readStoredRevision } from '../../promotion/stored-revision.ts';
 import type {
@@ -25,15 +19,22 @@ import type {
   PromotionStatus,
   RevisionReport,
 } from '../../promotion/types.ts';
+import type { Promotion } from '../../server/operations/promotion-queue.ts';
+import {
+  isSameGrace,
+  type PromotionFindings,
+  PromotionRun,
+  type PromotionSteps,
+  type Step,
+} from '../../server/operations/promotion-run.ts';
 import type { Phase } from '../../status/phase.ts';
-import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { State } from '../../storage/state/state.ts';
 import { hasRevisions } from '../guards/revisions.ts';
 import type { InspectedRehearsal } from '../rehearsal/inspect.ts';
 import { recordRehearsal } from '../rehearsal/record.ts';
 import { LeaseScope, mayHaveTenants } from '../writer/leases/lease-scope.ts';
-import { readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { announcePrimary, predictClosed } from './announce-primary.ts';
+import { findDifferingEndpoints } from './differing-endpoints.ts';
 import { refuseErasedPromotion } from './erased-promotion.ts';
 import type { ReadinessFacts } from './facts.ts';
 import { findGracedLeases, hasGraceInState } from './graced-leases.ts';
@@ -45,7 +46,6 @@ import { newRecord, optionsIn, PromotionRecordStore } from './promotion-record-s
 import { PromotionReadiness } from './readiness.ts';
 import { keepLearner, startRetiring } from './retire-source.ts';
 import { highestRevision, unapplied } from './revisions.ts';
-import { findDifferingEndpoints } from './differing-endpoints.ts';
 import { checkEndpoints } from './serving-endpoints.ts';
 import { settlePromoted } from './settle-promoted.ts';
 import { SideChecks } from './side-checks.ts';
@@ -454,10 +454,11 @@ export class MirrorPromotion implements Promotion {
     reporting: Promise<RevisionReport | undefined> | undefined,
   ): Promise<void> {
     const { facts } = this.#readiness;
-    if (!(dependsOnLoss(this.request) && facts.hasRevisions)) return;
+    if (!dependsOnLoss(this.request)) return;
     const reported = facts.isSourceAnswering ? undefined : (facts.reported ?? (await reporting));
     const observed = facts.isSourceAnswering ? undefined : this.#options.observedLoss?.();
-    this.#run.noteLoss(isLossKnown({ ...facts, reported }) ? 'known' : observed);
+    if (facts.hasRevisions)
+      this.#run.noteLoss(isLossKnown({ ...facts, reported }) ? 'known' : observed);
     this.#readiness.keepsHistory = this.effective.skipCompaction === true;
   }
 
@@ -490,8 +491,8 @@ export class MirrorPromotion implements Promotion {
     if (rehearsal?.blocker !== undefined) throw rehearsal.blocker;
     if (!rehearsal && (await this.#readiness.isBlockedByAlarm(client, signal))) return;
     await this.#readiness.drain(replication, barrier, limitMs, signal);
-    // The backlog may have brought the data that rules the request out.
-    await this.#checks.admit(request, replication, signal);
+    // The backlog may have brought Kubernetes' data.
+    if (await this.#checks.findKubernetes(request, replication, signal)) this.#run.noteKubernetes();
     await this.#readiness.readRevision(client, signal);
     await this.#readiness.readCheckpoint(replication, signal, rehearsal?.checkpoint);
     await this.#decideCompaction(reporting);

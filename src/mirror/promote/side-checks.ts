@@ -1,8 +1,9 @@
 import type { ByteString } from '../../base/model/bytes.ts';
+import { hasKubernetesKeys } from '../../client-apps/kubernetes.ts';
 import type { Context } from '../../config/context.ts';
+import { keyFilterOf } from '../../config/key-filter.ts';
 import { issueOf, type PromotionIssue } from '../../promotion/issues.ts';
 import type { PromotionRequest } from '../../promotion/types.ts';
-import { refuseForKubernetes } from '../guards/refuse-kubernetes.ts';
 import { hasRevisions } from '../guards/revisions.ts';
 import { warnIfCompacted } from './kept-history.ts';
 import { checkLeftovers } from './leftover-check.ts';
@@ -39,15 +40,17 @@ export class SideChecks {
     await this.#running;
   }
 
-  /** Throws if the standby's data rules out the request. Only a dry run fails if it is down. */
-  async admit(
+  /** For --skip-compaction, and false without it. Only a dry run fails if the standby is down. */
+  async findKubernetes(
     request: PromotionRequest,
     { destination }: PromotionPipeline,
     signal: AbortSignal,
-  ): Promise<void> {
-    if (!request.skipCompaction) return;
-    const refuse = () => refuseForKubernetes(this.#context, destination.client, request);
-    await (request.dryRun ? refuse() : this.#retry("search for Kubernetes' keys", refuse, signal));
+  ): Promise<boolean> {
+    if (!request.skipCompaction) return false;
+    const find = () => hasKubernetesKeys(destination.client, keyFilterOf(this.#context.config));
+    return await (request.dryRun
+      ? find()
+      : this.#retry("search for Kubernetes' keys", find, signal));
   }
 
   async findLeftovers(

@@ -6,10 +6,11 @@ import type { Checkpoint, DiscardedWrites } from '../../checkpoint/types.ts';
 import type { Permit } from '../../clusters/overwrite/gate.ts';
 import { transition } from '../../clusters/overwrite/transition.ts';
 import { encodePrimaryRecord, primaryKey } from '../../clusters/primary/record.ts';
-import type { PromotionRequest } from '../../promotion/types.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeDeleteOp, writeModCompare, writePutOp } from '../../etcd/wire/txn-encode.ts';
 import type { SaveOutcome } from '../../old-source/save-rehearsal.ts';
+import { dependsOnLoss } from '../../promotion/lost-writes.ts';
+import type { PromotionRequest } from '../../promotion/types.ts';
 import { refuseForKubernetes } from '../guards/refuse-kubernetes.ts';
 import { isWholeCopy, startOfFullComparison } from '../writer/validate-checkpoint.ts';
 import { copyToSource, recordOfUndo } from './announce-undo.ts';
@@ -88,7 +89,8 @@ export async function discardRehearsal(
     if ((await readEvidence(standby)) === undefined) return;
     const { blocker } = await inspectDamage(standby);
     if (blocker !== undefined) throw blocker;
-    await refuseForKubernetes(context, standby.client, request);
+    if (request && !dependsOnLoss(request))
+      await refuseForKubernetes(context, standby.client, request);
     saved ??= await saveForFailover(standby);
     // A failover does not wait for the test's clients, so their later writes need no save either.
     const save = { ...undoSaveOf(saved, standby.checkpoint), upTo: undefined };

@@ -4,6 +4,7 @@ import { required } from '../../base/util/required.ts';
 import { hasKubernetesKeys } from '../../client-apps/kubernetes.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { loadRewrites } from '../../old-source/watchers/rewrites.ts';
+import { dependsOnLoss } from '../../promotion/lost-writes.ts';
 import { kubernetesRefusal } from '../../promotion/skip-compaction.ts';
 import { readSourceRevision, warnOfLead } from '../../promotion/source-revision.ts';
 import { SOURCE_TIMEOUT_MS } from '../../promotion/source-wait.ts';
@@ -159,7 +160,7 @@ export class UndoRequests implements UndoApi {
 
   /** The promotion checks again, but only after the rehearsal's writes have been discarded. */
   async #refuseForKubernetes(request: PromotionRequest): Promise<void> {
-    if (!request.skipCompaction) return;
+    if (!request.skipCompaction || dependsOnLoss(request)) return;
     const context = this.#controller.store.current;
     try {
       using standby = await openStandbyClient(context);

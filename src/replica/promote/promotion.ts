@@ -1,4 +1,3 @@
-import type { GraceOptions } from '../../client-apps/inherited-leases/grace.ts';
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { errorText, toOperationError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -6,7 +5,9 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import { withTimeout } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import { formatCount } from '../../base/util/units.ts';
+import type { GraceOptions } from '../../client-apps/inherited-leases/grace.ts';
 import { findNotServing, waitLimitMs } from '../../clusters/serving.ts';
+import { type AlarmName, SOURCE_WAS_FULL, warnOfAlarm } from '../../etcd/alarms.ts';
 import type { PromotionIssue } from '../../promotion/issues.ts';
 import {
   alarmIssue,
@@ -16,13 +17,6 @@ import {
   wouldCloseIssues,
 } from '../../promotion/issues.ts';
 import { dependsOnLoss } from '../../promotion/lost-writes.ts';
-import type { Promotion } from '../../server/operations/promotion-queue.ts';
-import {
-  isSameGrace,
-  PromotionRun,
-  type PromotionSteps,
-} from '../../server/operations/promotion-run.ts';
-import { kubernetesRefusal } from '../../promotion/skip-compaction.ts';
 import {
   COST_OF_JUMP,
   mayMislead,
@@ -39,8 +33,13 @@ import {
   type RevisionReport,
   seenRevisionAt,
 } from '../../promotion/types.ts';
+import type { Promotion } from '../../server/operations/promotion-queue.ts';
+import {
+  isSameGrace,
+  PromotionRun,
+  type PromotionSteps,
+} from '../../server/operations/promotion-run.ts';
 import type { Phase } from '../../status/phase.ts';
-import { type AlarmName, SOURCE_WAS_FULL, warnOfAlarm } from '../../etcd/alarms.ts';
 import { describeProblem } from '../core/readiness.ts';
 import { effectOfJump, type ResetPlan, warnOfReset } from '../seeding/watch-reset.ts';
 import { Drain } from './drain.ts';
@@ -324,7 +323,7 @@ export class ReplicaPromotion implements Promotion {
     const mismatch = refuseOtherId(this.#facts.standbyId, request.standbyId);
     if (mismatch !== undefined) throw mismatch;
     if (request.skipCompaction && (await standby.hasKubernetesData(signal)))
-      throw kubernetesRefusal(request);
+      this.#run.noteKubernetes();
     this.#endsRehearsal = !request.dryRun && request.acceptLoss && this.#facts.followsRehearsal;
     if (this.#endsRehearsal) this.#run.override({ keepWatches: false });
     await (request.dryRun ? requireRoom?.() : standby.prepareFailback(this.effective));
@@ -449,7 +448,7 @@ export class ReplicaPromotion implements Promotion {
     const known = Math.max(options.reportedRevision ?? 0, options.seenRevision ?? 0);
     const reasons = closedReasonsOf({
       mayMislead: true,
-      // --skip-compaction has already been refused for Kubernetes.
+      // --skip-compaction is off by now for Kubernetes.
       isKubernetes: !options.skipCompaction && (await standby.hasKubernetesData(signal)),
       isBelowSource: plan.excess > 0 && this.#revision + plan.written + plan.jump < known,
     });

@@ -1,14 +1,13 @@
-import { type GraceOptions, remainingGrace } from '../../client-apps/inherited-leases/grace.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { PromotionStep } from '../../base/model/promotion-step.ts';
+import { type GraceOptions, remainingGrace } from '../../client-apps/inherited-leases/grace.ts';
 import { type DifferingMember, withoutDiffering } from '../../clusters/differing-members.ts';
 import { type NotServing, warnOfNotServing } from '../../clusters/serving.ts';
-import type { Phase } from '../../status/phase.ts';
-import { StepRunner } from './step-runner.ts';
 import { differingMemberIssue, issueOf, type PromotionIssue } from '../../promotion/issues.ts';
-import { afterLoss, warnOfCompaction } from '../../promotion/lost-writes.ts';
+import { afterLoss, dependsOnLoss, warnOfCompaction } from '../../promotion/lost-writes.ts';
 import { failoverWith } from '../../promotion/options.ts';
+import { kubernetesRefusal } from '../../promotion/skip-compaction.ts';
 import { StepMeter } from '../../promotion/step-meter.ts';
 import {
   type Loss,
@@ -16,6 +15,8 @@ import {
   type PromotionRequest,
   type PromotionStatus,
 } from '../../promotion/types.ts';
+import type { Phase } from '../../status/phase.ts';
+import { StepRunner } from './step-runner.ts';
 
 export type Step = (signal: AbortSignal) => Promise<unknown>;
 
@@ -176,6 +177,12 @@ export class PromotionRun {
   /** Call it before the point of no return. */
   noteLoss(loss: Loss | undefined): void {
     this.#effective = afterLoss(this.#effective, loss);
+  }
+
+  /** Turns a failover's stored --skip-compaction off, and refuses any other. */
+  noteKubernetes(): void {
+    if (!dependsOnLoss(this.request)) throw kubernetesRefusal(this.request);
+    this.noteLoss('kubernetes');
   }
 
   /**

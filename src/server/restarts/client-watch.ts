@@ -105,7 +105,7 @@ export async function readClients(
     : surveyMirroredClients(client, filter, config.leaseTtlFloor));
   const clients = { ...survey, tokenKind: await readTokenKind(client) };
   if (!config.skipCompaction || survey.isKubernetes) return clients;
-  // The promotion's refusal depends on this more thorough search.
+  // Whether a failover compacts depends on this more thorough search.
   const isKubernetes = await hasKubernetesKeys(client, filter);
   return { ...clients, isKubernetes, requests: survey.requests + KEY_SEARCH_REQUESTS };
 }
@@ -253,7 +253,7 @@ export class ClientWatch {
   }
 
   /**
-   * Kubernetes' data rules out a stored --skip-compaction, and the status must say so before an
+   * Kubernetes' data overrules a stored --skip-compaction, and the status must say so before an
    * outage. The next survey can be minutes away, so new writes are followed by this cheap check.
    */
   async #noticeKubernetes(revision: number, signal: AbortSignal): Promise<void> {

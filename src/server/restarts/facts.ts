@@ -1,11 +1,11 @@
 import { modeFacts } from '../../config/mode-facts.ts';
 import { afterLoss, dependsOnLoss } from '../../promotion/lost-writes.ts';
 import { failoverWith } from '../../promotion/options.ts';
-import type { Promotion } from '../operations/promotion-queue.ts';
+import { KEYS_PER_WRITE, type MirrorOutcome, type Restart } from '../../promotion/restarts.ts';
 import type { SkipEffect } from '../../promotion/skip-plan.ts';
 import type { Loss, PromotionRequest, PromotionStatus } from '../../promotion/types.ts';
 import { unseenMargin } from '../../promotion/unseen-revisions.ts';
-import { KEYS_PER_WRITE, type MirrorOutcome, type Restart } from '../../promotion/restarts.ts';
+import type { Promotion } from '../operations/promotion-queue.ts';
 import { hasLostSource } from '../status/figures.ts';
 import { situationOf } from '../status/situation.ts';
 import type { Status } from '../status/status.ts';
@@ -40,12 +40,14 @@ export function predictLoss(
   status: Status,
   lead: number,
   observed: Loss | undefined,
+  { isKubernetes }: Clients,
 ): Loss | undefined {
   const { source, promotion_options } = status;
   const isDown = hasLostSource(status) || source.cluster_id === '0';
   const canFailOver = ['following', 'rehearsing', 'unconnected'].includes(situationOf(status));
-  if (!(isDown && canFailOver) || source.kind === 'zookeeper') return undefined;
-  if (!dependsOnLoss(failoverWith(promotion_options))) return undefined;
+  if (!(canFailOver && dependsOnLoss(failoverWith(promotion_options)))) return undefined;
+  if (isKubernetes) return 'kubernetes';
+  if (!isDown || source.kind === 'zookeeper') return undefined;
   return lead > 0 ? 'known' : observed;
 }
 

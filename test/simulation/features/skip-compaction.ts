@@ -165,6 +165,15 @@ feature('takeover-keeps-watches', 'a passive instance has seen the loss too', HA
     await inTurn(failsOver(undefined), thenSees(moving, 'a,b'))(stage);
   }),
 ]);
+feature('kubernetes-compacts', 'Kubernetes starts on the primary after init', MODES, [
+  storeOption,
+  put('primary', '/registry/namespaces/default'),
+  withWatchers(async (stage, moving) => {
+    await inTurn(kill('primary'), wait(30))(stage);
+    await fails(`${FAILOVER} ${SKIP}`, EXIT_REFUSED, /--skip-compaction=false/)(stage);
+    await inTurn(failsOver(/Kubernetes' data$/), thenSees(moving, 'cancelled'))(stage);
+  }),
+]);
 feature('brief-cut-compacts', 'a primary dies right after writing behind a cut link', MODES, [
   storeOption,
   withWatchers(async (stage, moving) => {
