@@ -10,7 +10,6 @@ import { clientFilesOf } from '../clusters/client-files.ts';
 import { ETCDCTL_VARIABLES, type OptionPrefix } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import { dropInOf, installedUnitOf, unitOf } from '../config/systemd.ts';
-import { portOf } from '../config/virtual-urls.ts';
 import { isGatewayAt } from '../gateway/forwarding/loop-probe.ts';
 import { addressOf } from '../gateway/settings.ts';
 import {
@@ -32,7 +31,7 @@ import {
   type LoginFacts,
 } from './gateway-plan.ts';
 import { findFreePorts } from './host.ts';
-import { dataDirFor } from './naming.ts';
+import { dataDirFor, gatewayPortFor } from './naming.ts';
 import { exists, type NewFiles, readIfExists } from './new-files.ts';
 import { type InitFlags, OPTION_PREFIXES, roleOf, type Settings } from './request.ts';
 import { filesIn, shareWithService } from './service.ts';
@@ -98,7 +97,7 @@ export async function writeGateway(
   const existing = readIfExists(file);
   if (existing !== undefined && !isWrittenByInit(existing)) return { kind: 'other file', file };
 
-  const port = await findFreePorts(LISTEN_HOST, portOf(config.listenAddr), 1, reserved);
+  const port = await findFreePorts(LISTEN_HOST, gatewayPortFor(out, config), 1, reserved);
   const unit = installedUnitOf(out, 'etcd-syncer-gateway');
   // The packaged path also without systemd, since the suggested directory could be another name's.
   const packaged = unitOf(out, 'etcd-syncer-gateway');

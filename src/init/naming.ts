@@ -1,7 +1,10 @@
+import { hash } from 'node:crypto';
 import { dirname, join, parse } from 'node:path';
 import { SyncerError } from '../base/errors/errors.ts';
 import { configFolders, isConfigName, ownNameOf, pathForName } from '../config/names.ts';
+import { type Config, OPTIONS } from '../config/options.ts';
 import { unitOf } from '../config/systemd.ts';
+import { portOf } from '../config/virtual-urls.ts';
 
 /* What follows from a configuration's name, or from the path of its file. Pure. */
 
@@ -27,4 +30,14 @@ export function dataDirFor(out: string): string {
   if (!out.startsWith('/etc/')) return `${stem}.data`;
   // No name has a dot, so the second form is never a named configuration's.
   return `/var/lib/${unitOf(out) ?? `etcd-syncer@${stem.slice(1).replaceAll('/', '.')}`}`;
+}
+
+/**
+ * Returns the port that a gateway gets if it is free. Gateways' files are copied between hosts, so a port
+ * that followed the order of `init` would lead an application to another cluster.
+ */
+export function gatewayPortFor(out: string, config: Pick<Config, 'name' | 'listenAddr'>): number {
+  const isGiven = config.listenAddr !== OPTIONS.listenAddr.default;
+  if (isGiven || ownNameOf(config) !== parse(out).name) return portOf(config.listenAddr);
+  return 24_000 + (hash('sha256', config.name, 'buffer').readUInt32BE() % 5_000);
 }

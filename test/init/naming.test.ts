@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { unitOf } from '../../src/config/systemd.ts';
-import { dataDirFor, fileForName } from '../../src/init/naming.ts';
+import { dataDirFor, fileForName, gatewayPortFor } from '../../src/init/naming.ts';
 
 const ENVIRONMENT = { ETCD_SYNCER_SEARCH_ROOT: '/srv/pairs' };
 
@@ -26,3 +26,13 @@ test.each(['config', 'gateway', '../x', 'a.gateway', 'Prod', '-x'])(
     expect(() => fileForName(name, ENVIRONMENT)).toThrow('cannot name a configuration');
   },
 );
+
+test("a named configuration's gateway has the same port on every host", () => {
+  const portOf = (out: string, name: string): number =>
+    gatewayPortFor(out, { name, listenAddr: '127.0.0.1:23790' });
+  expect(portOf('/a/orders.yaml', 'orders')).toBe(28_387);
+  expect(portOf('/b/patroni.yaml', 'patroni')).toBe(25_882);
+  expect(gatewayPortFor('/a/orders.yaml', { name: 'orders', listenAddr: '127.0.0.1:7' })).toBe(7);
+  expect(portOf('/a/config.yaml', 'learner')).toBe(23_790);
+  expect(portOf('/a/etcd-syncer.yaml', 'etcd-syncer')).toBe(23_790);
+});
