@@ -417,7 +417,16 @@ function describeAddedLearner(facts: SourceFacts): Choice[] {
   return urls === undefined ? [] : [{ reason, settings: {} }];
 }
 
+function refusePlainLearner(facts: SourceFacts): void {
+  const urls = addedLearnerOf(facts) ?? [];
+  if (!hasPeerTls(facts.source) || urls.every(isSecure)) return;
+  const secure = urls.map(url => url.replace(/^http:/, 'https:'));
+  const text = `the primary's members use TLS, but would send their data to the learner at ${urls.join()} in plain text: remove that learner with etcdctl, and add it again with --peer-urls=${secure.join()}`;
+  throw new SyncerError('CONFIG_INVALID', text);
+}
+
 function chooseLearner(facts: SourceFacts, isReplica: boolean): Choice[] {
+  refusePlainLearner(facts);
   const { config, source, dest, identities } = facts;
   const own = hasPeerTls(source) ? (identities['source-peer'] ?? identities.source) : undefined;
   const standby =

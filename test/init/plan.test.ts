@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { classifyLeasedKeys } from '../../src/client-apps/survey/leased-keys.ts';
 import type { ByteString } from '../../src/base/model/bytes.ts';
+import { classifyLeasedKeys } from '../../src/client-apps/survey/leased-keys.ts';
 import { loadConfig } from '../../src/config/load.ts';
 import { configText } from '../../src/init/config-text.ts';
 import type { Facts } from '../../src/init/facts.ts';
@@ -477,4 +477,14 @@ describe('other pairs', () => {
     expect(fileOf({ given, source: { hasDubbo: true } })).toHaveProperty('forward-writes', true);
     expect(fileOf({ given })).not.toHaveProperty('forward-writes');
   });
+});
+
+test('a learner that was added without TLS is not used at a primary whose peers have it', () => {
+  const facts = factsOf({
+    source: membersAt(0, 1, 'https'),
+    identities: { source: identity('source') },
+  });
+  const planWith = (url: string) => () => plan({ ...facts, learnerUrls: [url] });
+  expect(planWith('http://10.1.0.9:2390')).toThrow('--peer-urls=https://10.1.0.9:2390');
+  expect(planWith('https://10.1.0.9:2390')).not.toThrow();
 });
