@@ -308,7 +308,7 @@ describe('the verdict', () => {
     expect(verdict.state).toBe('warning');
   });
 
-  test('is good for a passive instance only when it follows the active one', () => {
+  test('is good for a passive instance only when it follows an active one that could fail over', () => {
     const writer = { name: 'one', url: 'http://one' };
     const ha = { role: 'passive', replica: 'two', writer, takeovers: 0 } as const;
     const passive = { warm: true, durable: 9, confirmed: 9, lag_entries: 0 };
@@ -323,6 +323,17 @@ describe('the verdict', () => {
       'warning',
       'warning',
     ]);
+    const failover = {
+      answer: 'no',
+      code: 'CONFIG_INVALID',
+      reason: 'an option is refused',
+    } as const;
+    expect(
+      verdictOf({ ...healthy, phase: 'passive', ha: { ...ha, passive }, failover }),
+    ).toMatchObject({
+      state: 'warning',
+      action: expect.stringContaining('Correct the configuration'),
+    });
   });
 
   test.each([

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { inTurn } from '../world/actions.ts';
 import type { Service } from '../world/service.ts';
 import type { Stage } from '../world/stage.ts';
-import { feature } from './feature.ts';
+import { feature, HA_MODES } from './feature.ts';
 import { quiet } from './steps/clients.ts';
-import { FAILOVER } from './steps/commands.ts';
+import { FAILOVER, json } from './steps/commands.ts';
 import { wait } from './steps/flow.ts';
 import { killProcesses, serviceOf } from './steps/machines.ts';
 import { freeze, kill, startAll, thaw } from './steps/power.ts';
@@ -75,6 +75,24 @@ feature(
       await inTurn(killProcesses, wait(4))(stage);
       await untilYes(stage, passive);
       await promotes(FAILOVER, {}, passive)(stage);
+    },
+    startAll,
+  ],
+);
+feature(
+  'failover-repeated-at-passive',
+  'a failover that a passive instance has forwarded can be repeated there',
+  HA_MODES,
+  [
+    quiet,
+    async stage => {
+      const [, passive] = await instancesOf(stage);
+      await untilYes(stage, passive);
+      await inTurn(kill('primary'), promotes(FAILOVER, {}, passive))(stage);
+      for (const seconds of [0, 40]) {
+        await wait(seconds)(stage);
+        assert.equal((await json(passive, FAILOVER)).changed, false);
+      }
     },
     startAll,
   ],

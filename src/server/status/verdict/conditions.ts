@@ -7,6 +7,9 @@ import {
   formatEntries,
   formatSeconds,
 } from '../../../base/util/units.ts';
+import { remedyFor } from '../../../etcd/alarms.ts';
+import { checkNewest } from '../../../etcd/client/supported-releases.ts';
+import { describeDemotion } from '../../../promotion/copier-status.ts';
 import type { IssueKind } from '../../../promotion/issues.ts';
 import { isAboutClosedRecord, MAY_KEEP_LOST_WRITES } from '../../../promotion/issues.ts';
 import { describeChangedKeys, describeDoubt } from '../../../status/audit-status.ts';
@@ -18,7 +21,6 @@ import {
   REMOVE_LEFTOVERS,
 } from '../../../status/cleanup-status.ts';
 import { describeMembers, REPLACE_MEMBER } from '../../../status/compared-member.ts';
-import { describeDemotion } from '../../../promotion/copier-status.ts';
 import { describeNameProblem } from '../../../status/dns-status.ts';
 import { standbyMemberName } from '../../../status/member-list.ts';
 import {
@@ -28,8 +30,6 @@ import {
   RECENT_WRITE_MS,
 } from '../../../status/old-source-status.ts';
 import { confirmationStep } from '../../../status/primary-status.ts';
-import { remedyFor } from '../../../etcd/alarms.ts';
-import { checkNewest } from '../../../etcd/client/supported-releases.ts';
 import { assessArchive } from '../archive.ts';
 import {
   configurationIn,
@@ -233,7 +233,12 @@ function checkRehearsingStandby(status: Status): ReturnType<Check> {
 
 function findRefusal({ failover }: Status): Finding | undefined {
   if (failover?.answer !== 'no') return undefined;
-  return { ...unmet(`a failover would not work: ${failover.reason}`), code: failover.code };
+  const { reason, code } = failover;
+  const action =
+    code === 'CONFIG_INVALID'
+      ? 'Correct the configuration of each instance, and restart it.'
+      : undefined;
+  return { ...unmet(`a failover would not work: ${reason}`, action), code };
 }
 
 /** While the primary is idle, no write shows that the standby has stopped responding. */
@@ -465,12 +470,15 @@ function checkAuth(status: Status): ReturnType<Check> {
   return [unmet(`${auth_held.length} ${changes} not been applied`, action)];
 }
 
-function checkTakeover({ ha }: Status): ReturnType<Check> {
+function checkTakeover(status: Status): ReturnType<Check> {
+  const { ha } = status;
   if (ha?.writer === undefined) return [unmet('no instance is active')];
   if (ha.blocker !== undefined) return [{ ...unmet(ha.blocker.message), code: ha.blocker.code }];
   const isWarm = ha.passive?.warm === true && ha.passive.lacks_entries !== true;
   const text = `the data of ${ha.writer.name}`;
-  return [isWarm ? met(`it has ${text}`) : unmet(`it does not have ${text}`)];
+  return [
+    isWarm ? (findRefusal(status) ?? met(`it has ${text}`)) : unmet(`it does not have ${text}`),
+  ];
 }
 
 function checkOldSource(status: Status, nowMs: number): ReturnType<Check> {
