@@ -1,10 +1,10 @@
 import { type Document, isCollection, isScalar, LineCounter, parseDocument, Scalar } from 'yaml';
-import { errorText, SyncerError } from '../base/errors/errors.ts';
+import { errorText, SyncerError, systemCode } from '../base/errors/errors.ts';
 import { closestNames, normalizeName } from '../base/util/closest.ts';
 import { readAtMost } from '../base/util/read-at-most.ts';
 import { findAmbiguity } from './ambiguity.ts';
 import type { Option } from './option.ts';
-import { type OptionName, OPTIONS } from './options.ts';
+import { OPTIONS, type OptionName } from './options.ts';
 
 /** An unparsed value and its origin, for error messages and `etcd-syncer config`. */
 export interface RawSetting {
@@ -170,7 +170,11 @@ function readText(path: string): string {
   try {
     bytes = readAtMost(path, MAX_FILE_BYTES + 1);
   } catch (error) {
-    throw new SyncerError('CONFIG_FILE', `--config: ${errorText(error)}`, {}, { cause: error });
+    const text =
+      systemCode(error) === 'EACCES'
+        ? `this user may not read ${path}: use sudo for a command, and give a service's user read access`
+        : `--config: ${errorText(error)}`;
+    throw new SyncerError('CONFIG_FILE', text, {}, { cause: error });
   }
   if (bytes.length <= MAX_FILE_BYTES) return bytes.toString();
   const text = `--config: ${path} is larger than the limit of 1 MiB: check that it is etcd-syncer's configuration file`;

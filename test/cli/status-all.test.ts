@@ -1,7 +1,7 @@
 // @module-tag ci
 
 import { once } from 'node:events';
-import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Report } from '../../src/cli/inspect/all/report.ts';
@@ -65,6 +65,8 @@ test('every configuration has a row with its own answer, and the worst one is th
   await (await add('hung')).serve();
   await add('etcd-syncer');
   writeFileSync(folder.path('broken.yaml'), 'source-endpoints: [\n', { mode: 0o600 });
+  await add('shared');
+  chmodSync(folder.path('shared.yaml'), 0o666);
   const exit = { code: 'SOURCE_CLUSTER_MISMATCH', message: 'why', at: '2027-01-02T03:04:05.000Z' };
   await lastErrorFile((await add('dead')).dataDir).write(exit);
 
@@ -81,10 +83,12 @@ test('every configuration has a row with its own answer, and the worst one is th
     ['hung', 'not-responding', 'unknown'],
     ['same-dir', 'unknown', 'unknown'],
     ['same-port', 'not-running', 'unknown'],
+    ['shared', 'unknown', 'unknown'],
   ]);
   expect(configurations[2]?.verdict).toMatchObject({ since: exit.at, code: exit.code });
   expect(text.stdout).toMatch(/^dead +down +unknown +unknown +unknown +- +-$/m);
   expect(text.stdout).toMatch(/✗ broken: .*\n.*broken\.yaml:\d/);
+  expect(configurations.at(-1)?.verdict.action).toContain('`etcd-syncer status --name=shared`');
   expect(text.stdout).toContain('`etcd-syncer run --name=same-port`');
 
   const alone = await status('--name=dead');

@@ -9,7 +9,6 @@ import { configurationOf } from '../../config/configuration.ts';
 import type { Config } from '../../config/options.ts';
 import { startCommand } from '../../config/systemd.ts';
 import type { Verdict } from '../../status/assessment.ts';
-import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { lastErrorFile } from '../../storage/data-dir/last-error.ts';
 
 /* Explains why a service gives no status, from what its data directory has recorded. */
@@ -26,8 +25,8 @@ export const HUNG: Silence = {
   action: 'Its process may be frozen or overloaded. Read its log, and restart it if that lasts.',
 };
 
-export function closedTo(dataDir: DataDir, code: string | undefined): Silence {
-  const detail = `This user cannot read ${dataDir} (${code}).`;
+export function closedTo(what: string, code = 'EACCES'): Silence {
+  const detail = `This user cannot read ${what} (${code}).`;
   return { service: 'unknown', detail, action: 'Run this command as root, or as its owner.' };
 }
 
@@ -40,7 +39,7 @@ export async function explainSilence(config: Config, error?: SyncerError): Promi
     // The service saves this file every minute, and when it stops.
     lastRun = (await unlessMissing(stat(dataDir.runningTime)))?.mtime;
   } catch (cause) {
-    return closedTo(dataDir, systemCode(cause));
+    return closedTo(dataDir.path, systemCode(cause));
   }
   // Without a readable record, the log has the error.
   const last = await lastErrorFile(dataDir)

@@ -495,3 +495,20 @@ test('a folder that cannot be read is reported, and not taken for empty', () => 
     folder.path('closed'),
   ]);
 });
+
+asRoot(
+  "a user who cannot read root's files gets each pair once, and the advice to use sudo",
+  async () => {
+    const { list, start, writeNamed, folder } = newHost();
+    const config = writeNamed('a');
+    await start('a.data', 'a', { name: 'a' });
+    chmodSync(folder.dir, 0o755);
+    process.seteuid?.(OTHER_USER);
+    try {
+      expect(list().configurations).toMatchObject([{ name: 'a' }]);
+      expect(() => loadSettings({ config }, {})).toThrow('use sudo');
+    } finally {
+      process.seteuid?.(0);
+    }
+  },
+);

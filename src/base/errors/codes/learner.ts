@@ -13,7 +13,7 @@ export const LEARNER_ERRORS = {
     what: 'etcd-syncer is not a member of the primary: no learner (non-voting member) there has its peer URL.',
     why: 'The learner was never added, or was added with a URL other than the one in --initial-advertise-peer-urls.',
     action:
-      'Start etcd-syncer with --join, which adds the learner. To add it yourself instead, run the `etcdctl member add` command in the message, then start etcd-syncer. If the message names another learner instead, use its URL if it was added for this instance, and otherwise run `etcd-syncer explain SEAT_SLOT_TAKEN`.',
+      'If the message has an `etcdctl member add` command, run that, or start etcd-syncer with --join, which adds the learner. If it names another learner that was added for this instance, use its URL, unless a warning in the log says that another configuration has its port. For any other learner, run `etcd-syncer explain SEAT_SLOT_TAKEN`.',
     effect: 'stops',
     appliesTo: APPLIES.learner,
   },

@@ -1,4 +1,4 @@
-import { SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
+import { SyncerError, systemCode, toSyncerError } from '../../../base/errors/errors.ts';
 import { createLogger } from '../../../base/logger.ts';
 import { orAborted } from '../../../base/util/or-aborted.ts';
 import { isArchiveOnly } from '../../../config/configuration.ts';
@@ -94,12 +94,16 @@ async function surveyOne(each: HostConfiguration): Promise<Row> {
 async function readHealth(each: HostConfiguration): Promise<Health> {
   const { name, role, flags, fault, options } = each;
   if (fault !== undefined) throw new SyncerError('CONFIG_INVALID', fault);
-  if (flags === undefined)
-    throw new SyncerError('CONFIG_FILE', 'another user can change its file or data directory');
+  if (flags === undefined) {
+    const detail =
+      'Another user can change its file or data directory, so it is read only on request.';
+    const action = `Run this command as that user, or run \`etcd-syncer status ${each.selector}\`.`;
+    return silentHealth({ service: 'unknown', detail, action }, each);
+  }
   const config = loadConfig(flags, {});
   const isGateway = role === 'gateway';
   if (isGateway && isClosed(config.dataDir.gateway.path))
-    return silentHealth(closedTo(config.dataDir, 'EACCES'), each);
+    return silentHealth(closedTo(config.dataDir.path), each);
   if (!isGateway && flags.dataDir === undefined)
     await requireOwnDirectory(contextOf(config, QUIET), false);
   let status: ServiceStatus | GatewayStatus | undefined;
@@ -144,7 +148,8 @@ function silentHealth(silence: Silence, { role, options }: HostConfiguration): H
 }
 
 function failureOf(error: unknown): Silence {
-  const { code, message } = toSyncerError(error);
+  const { code, message, cause } = toSyncerError(error);
+  if (systemCode(cause) === 'EACCES') return closedTo('its file');
   const action = 'Correct that, and repeat this command.';
   return { service: 'unknown', code, detail: `${capitalize(message)}.`, action };
 }

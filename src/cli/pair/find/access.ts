@@ -53,7 +53,7 @@ export function isMissing(path: string): boolean {
 
 /** True for a folder that the caller cannot enter, and that may exist. */
 export function isClosed(folder: string): boolean {
-  return !isMissing(folder) && !existsSync(`${folder}/.`);
+  return !isMissing(folder) && unlessAbsent(() => lstatSync(`${folder}/.`)) === undefined;
 }
 
 /** Returns undefined if the path is missing, or closed to the caller. */

@@ -13,7 +13,7 @@ import { type Config, environmentName, OPTIONS, type OptionName } from '../../..
 import { OTHER_TARGET } from '../../../config/suggestions.ts';
 import { GATEWAY_CONFIG, PACKAGED_CONFIG } from '../../../config/systemd.ts';
 import { DataDir } from '../../../storage/data-dir/data-dir.ts';
-import { isTrustedFile, realPathOf } from './access.ts';
+import { isClosed, isTrustedFile, realPathOf } from './access.ts';
 import {
   fileAt,
   findCandidates,
@@ -142,20 +142,23 @@ export function listConfigurations(
     options === undefined &&
     configFolders(environment).includes(dirname(path)) &&
     candidates.some(each => each.kind === 'service' && each.options && wasRunWith(path, each.path));
-  const services = withoutCovered(candidates.filter(each => !isBrokenInUse(each))).map(
-    (each): HostConfiguration => {
-      const { name, kind, isTrusted, options } = each;
-      const isUsable = isTrusted || kind === 'service';
-      return {
-        name: name ?? (options && ownNameOf(options)),
-        selector: flagOf(each),
-        role: 'service',
-        flags: isUsable ? flagsOf(each, candidates, search) : undefined,
-        fault: describeCopy(each),
-        options,
-      };
-    },
-  );
+  // A closed directory cannot be matched with a file that cannot be read, whose row stands for both.
+  const hasUnreadFile = candidates.some(({ kind, options }) => kind === 'file' && !options);
+  const isUnmatched = ({ kind, name, path }: Candidate): boolean =>
+    hasUnreadFile && kind === 'service' && !name && isClosed(path);
+  const listed = candidates.filter(each => !isBrokenInUse(each) && !isUnmatched(each));
+  const services = withoutCovered(listed).map((each): HostConfiguration => {
+    const { name, kind, isTrusted, options } = each;
+    const isUsable = isTrusted || kind === 'service';
+    return {
+      name: name ?? (options && ownNameOf(options)),
+      selector: flagOf(each),
+      role: 'service',
+      flags: isUsable ? flagsOf(each, candidates, search) : undefined,
+      fault: describeCopy(each),
+      options,
+    };
+  });
   const unnamed = configFolders(environment).map(folder => join(folder, basename(GATEWAY_CONFIG)));
   const files = {
     kit: listNamedFiles(environment, ['kit']),
