@@ -81,3 +81,9 @@ test('the verdict is the worst, and is not good while something is unchecked', (
   expect(stateOf([rowOf('a')], 'A folder is closed.')).toBe('warning');
   expect(stateOf([rowOf('a', 'source-down'), rowOf('b', 'rehearsing'), rowOf('c')])).toBe('bad');
 });
+
+test('a passive instance says so in place of the age', () => {
+  const { status, now } = recorded('replica', 'healthy');
+  const health = healthOf({ ...status, phase: 'passive' }, undefined, now);
+  expect(linesOf({ selector: '--name=a', ...health })[1]).toContain(' passive ');
+});

@@ -40,6 +40,8 @@ export interface Health {
     readonly age_seconds?: number | undefined;
     /** The standby has become the primary, and none has replaced it. */
     readonly promoted?: true;
+    /** Another instance replicates, so this one does not know the age. */
+    readonly passive?: true;
     readonly can_fail_over: 'yes' | 'no' | 'unknown';
   };
   readonly archive?: {
@@ -98,6 +100,7 @@ export function healthOf(
     standby: {
       age_seconds: overview.standby_data.age_seconds,
       ...(situationOf(status) === 'promoted' && { promoted: true }),
+      ...(status.phase === 'passive' && { passive: true }),
       can_fail_over: overview.failover.answer,
     },
     ...(archive && { archive: archiveOf(archive, pairConfigurationIn(status), nowMs) }),

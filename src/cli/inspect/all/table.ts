@@ -53,11 +53,12 @@ function cellsOf(row: Row, rows: readonly Row[]): string[] {
   const { primary = UNKNOWN, standby, archive } = row;
   const ageOf = (seconds?: number): string =>
     seconds === undefined ? UNKNOWN : formatSeconds(seconds);
+  const role = standby?.promoted ? 'promoted' : standby?.passive && 'passive';
   return [
     labelOf(row, rows),
     stateOf(row),
     primary,
-    standby ? (standby.promoted ? 'promoted' : ageOf(standby.age_seconds)) : NOT_APPLICABLE,
+    standby ? (role ?? ageOf(standby.age_seconds)) : NOT_APPLICABLE,
     standby?.can_fail_over ?? NOT_APPLICABLE,
     archive ? ageOf(archive.age_seconds) : NOT_APPLICABLE,
     archive?.can_restore ?? NOT_APPLICABLE,
