@@ -11,7 +11,7 @@ import { listMembers } from '../learner/membership/source-members.ts';
 import { isLoopback, isSecure } from './endpoints.ts';
 import { addedLearnerOf, type SourceFacts } from './facts.ts';
 import { isFree } from './host.ts';
-import { portsOf, readNeighbors } from './neighbors.ts';
+import { type Neighbors, portsOf, readNeighbors } from './neighbors.ts';
 
 /* Finds the learner that `etcdctl member add --learner` has added for this host. */
 
@@ -72,19 +72,16 @@ async function readEvidence(context: Context, file: string): Promise<LearnerEvid
   for (const host of hostsOf([...members.flatMap(({ peerUrls }) => peerUrls), ...endpoints]))
     if (await isOwnHost(host)) ownHosts.push(host);
   const neighbors = readNeighbors(file, context.environment);
-  // A configuration that cannot be read may have any port.
-  if (neighbors.warnings.length > 0) return { ...none, ownHosts };
-  const takenPorts = neighbors.files.flatMap(portsOf);
-  for (const url of learners.flatMap(({ peerUrls }) => peerUrls)) {
-    const [host = ''] = hostsOf([url]);
-    if (!ownHosts.includes(host)) continue;
-    const owner = neighbors.files.find(each => portsOf(each).includes(portOf(url)));
-    if (owner !== undefined)
-      context.logger.warn(
-        `not using the learner at ${url}, because ${owner.path} has its port. If it was meant for this service, add it again with another port`,
-      );
-    if (!(await isFree(host, portOf(url)).catch(() => false))) takenPorts.push(portOf(url));
-  }
+  const takenPorts: number[] = [];
+  for (const { id, name, peerUrls } of learners)
+    for (const url of peerUrls) {
+      const [host = ''] = hostsOf([url]);
+      if (id === storedId || name !== '' || !ownHosts.includes(host)) continue;
+      const obstacle = await findObstacle(host, portOf(url), neighbors);
+      if (obstacle === undefined) continue;
+      context.logger.warn(`not using the learner at ${url}, because ${obstacle}`);
+      takenPorts.push(portOf(url));
+    }
   // Unlike etcd, another etcd-syncer publishes no name, so only the members' traffic shows its start.
   using sizes = await DatabaseSizes.open(context);
   const pages = await sizes.pages(members);
@@ -92,6 +89,22 @@ async function readEvidence(context: Context, file: string): Promise<LearnerEvid
     .map(({ id }) => id)
     .filter(id => pages.length > 0 && !pages.some(page => page.bytesFrom(id)));
   return { ...none, ownHosts, takenPorts, silentIds };
+}
+
+/** Returns why this service must not take a learner's port, and what to do. */
+export async function findObstacle(
+  host: string,
+  port: number,
+  { files, unread }: Neighbors,
+): Promise<string | undefined> {
+  const advice = 'If it was meant for this service, add it again with another port';
+  const owner = files.find(each => portsOf(each).includes(port));
+  if (owner !== undefined) return `${owner.path} has its port. ${advice}`;
+  const [first] = unread;
+  if (first !== undefined)
+    return `${first.path} cannot be read, and may have its port (${first.reason}). Correct that file, or set --listen-peer-urls`;
+  const isAvailable = await isFree(host, port).catch(() => false);
+  return isAvailable ? undefined : `its port is not available. ${advice}`;
 }
 
 /** @param hosts those that the certificates are for, which `init` needs before it can list the members */

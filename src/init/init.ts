@@ -29,6 +29,7 @@ import {
 } from './identities.ts';
 import { dataDirFor, impliedName } from './naming.ts';
 import {
+  describeUnread,
   type Neighbors,
   portsOf,
   readNeighbors,
@@ -125,7 +126,7 @@ export async function initialize(options: InitOptions): Promise<Outcome> {
     ...neighbors.files.flatMap(portsOf),
     ...(flags.metricsAddr ? [portOf(String(flags.metricsAddr))] : []),
   ];
-  notes.push(...neighbors.warnings);
+  notes.push(...neighbors.unread.map(describeUnread));
   const attempt = { ...options, neighbors, reserved, notes, requested: settings, existing };
   const isNewPair = given.checkpointPrefix === undefined && !exists(dataDir.identity.path);
   if (config.source === 'zookeeper') {
@@ -188,7 +189,8 @@ async function complete(
   const settings = settingsIn(loaded);
   const companions = await writeCompanions(options, facts, settings, loaded.config, files);
   const plan = { summary: options.notes, details: [] };
-  return { kind: 'written', facts, plan, text: undefined, ...companions, files: files.keep() };
+  const added = await files.keepBeside(options.out);
+  return { kind: 'written', facts, plan, text: undefined, ...companions, files: added };
 }
 
 /** A fault that both modes have does not count against replica mode. */

@@ -23,23 +23,25 @@ interface Neighbor {
   readonly config: Config;
 }
 
+interface Unread {
+  readonly path: string;
+  readonly reason: string;
+}
+
 export interface Neighbors {
   readonly files: readonly Neighbor[];
-  /** A sentence for each file or folder that could not be read. */
-  readonly warnings: readonly string[];
+  /** The files and folders that could not be read. */
+  readonly unread: readonly Unread[];
 }
 
 /** Reads the configuration folders, and the folder of `out`. */
 export function readNeighbors(out: string, environment: NodeJS.ProcessEnv): Neighbors {
-  const warnings: string[] = [];
+  const unread: Unread[] = [];
   const attempt = <T>(path: string, read: () => T[]): T[] => {
     try {
       return read();
     } catch (error) {
-      if (systemCode(error) !== 'ENOENT')
-        warnings.push(
-          `Warning: could not read ${path}, so check that it has other ports and another data directory than this configuration (${errorText(error)}).`,
-        );
+      if (systemCode(error) !== 'ENOENT') unread.push({ path, reason: errorText(error) });
       return [];
     }
   };
@@ -53,7 +55,11 @@ export function readNeighbors(out: string, environment: NodeJS.ProcessEnv): Neig
           : [],
       ),
     );
-  return { files, warnings };
+  return { files, unread };
+}
+
+export function describeUnread({ path, reason }: Unread): string {
+  return `Warning: could not read ${path}, so check that it has other ports and another data directory than this configuration (${reason}).`;
 }
 
 /** Ignores the addresses, since one may be a wildcard, or move to this host. */
@@ -86,8 +92,6 @@ export function refuseTakenAddress(own: Config, { files }: Neighbors): void {
 
 /** Files with the same name may share these: they are instances of one pair, or one replaces the other. */
 export function refuseShared(own: Config, { files }: Neighbors): void {
-  const archiveOf = ({ archive, archiveEndpoint }: Config): string =>
-    `${archiveEndpoint} ${archive?.replace(/\/+$/, '')}`;
   for (const { path, config } of files) {
     if (config.name === own.name || isGatewayFile(path)) continue;
     const refuse = (flag: string, value: string, what = flag): never => {
@@ -96,12 +100,22 @@ export function refuseShared(own: Config, { files }: Neighbors): void {
     };
     if (resolve(config.dataDir.path) === resolve(own.dataDir.path))
       refuse('data-dir', own.dataDir.path);
-    if (own.archive !== undefined && archiveOf(config) === archiveOf(own))
-      refuse('archive', own.archive);
+    const [archive, other] = [archiveOf(own), archiveOf(config)];
+    if (archive && other && (archive.startsWith(other) || other.startsWith(archive))) {
+      const text = `${own.archive} overlaps ${config.archive}, the archive of ${path}, so deleting or expiring one could damage the other: set --archive to a place beside it, or remove that file if it is no longer used`;
+      throw new SyncerError('CONFIG_INVALID', text, { option: 'archive' });
+    }
     const standby = own.destEndpoints.find(url => overlap([url], config.destEndpoints));
     if (standby !== undefined && [own, config].some(takesAllKeys))
       refuse('dest-endpoints', standby, 'standby');
   }
+}
+
+/** Ends with a slash, so that it is a prefix only of the archives inside it. */
+function archiveOf({ archive, archiveEndpoint }: Config): string | undefined {
+  if (archive === undefined) return undefined;
+  const place = archive.includes('://') ? `${archiveEndpoint} ${archive}` : resolve(archive);
+  return place.replace(/\/*$/, '/');
 }
 
 /** Whether two parts of a standby collide is decided there, from the pairs' checkpoints. */

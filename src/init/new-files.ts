@@ -13,12 +13,13 @@ import {
   renameSync,
   rmdirSync,
   rmSync,
+  statSync,
   writeFileSync,
 } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { isDryRun, unwrittenFiles } from '../base/util/dry-run.ts';
-import { syncDirectorySync } from '../base/util/files.ts';
+import { restoreOwnership, syncDirectorySync } from '../base/util/files.ts';
 import { SYSTEM_FOLDER } from '../config/names.ts';
 import { compareTexts, differenceError } from './difference.ts';
 
@@ -84,6 +85,17 @@ export class NewFiles {
       ({ path }) => !paths.some(kept => kept === path || kept.startsWith(`${path}/`)),
     );
     return written.map(({ path }) => path);
+  }
+
+  /**
+   * Keeps everything. What root has added to a folder of the configuration's owner becomes that
+   * user's, who could not read it otherwise. A unit's drop-in is in root's folder, and stays root's.
+   */
+  async keepBeside(configuration: string): Promise<string[]> {
+    for (const { path } of isDryRun() ? [] : this.#created)
+      if (statSync(dirname(path)).uid === statSync(configuration).uid)
+        await restoreOwnership(dirname(path), [basename(path)]);
+    return this.keep();
   }
 
   #create(path: string, text: string): void {

@@ -61,7 +61,7 @@ export async function renewGateway(
     const needed = new Set([...listed, passwordFile, ...(unit ? [dropInOf(unit)] : [])]);
     files.replace(fileList, `${[...needed].join('\n')}\n`);
   }
-  const written = files.keep();
+  const written = await files.keepBeside(out);
   const mustKeepUser =
     config.mode === 'mirror' &&
     mustKeepGatewayUser(facts) &&

@@ -72,7 +72,7 @@ export async function renew(out: string, flags: InitFlags, logger: Logger): Prom
   using files = new NewFiles();
   const request = { out, flags: { issueCertificates: true, ...flags }, peerUrls };
   const kit = await writeKit(request, files);
-  const kitFiles = files.keep();
+  const kitFiles = await files.keepBeside(out);
   return { ...renewal, kit, kitFiles, hasSetPassword, gateway: await renewGateway(out, context) };
 }
 

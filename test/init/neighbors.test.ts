@@ -3,8 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { type GivenFlags, loadConfig } from '../../src/config/load.ts';
+import { findObstacle } from '../../src/init/added-learner.ts';
 import { findFreePorts } from '../../src/init/host.ts';
 import {
+  describeUnread,
   portsOf,
   readNeighbors,
   refuseShared,
@@ -49,7 +51,7 @@ test("a configuration's own files, the sample and other YAML files reserve nothi
   write('own.gateway.yaml');
   copyFileSync('deploy/systemd/config.yaml', join(dir, 'named/config.yaml'));
   writeFileSync(join(dir, 'compose.yaml'), 'services: {}\n');
-  expect(read()).toEqual({ files: [], warnings: [] });
+  expect(read()).toEqual({ files: [], unread: [] });
 });
 
 test('a neighbor that cannot be read is reported, and the others still count', () => {
@@ -57,11 +59,20 @@ test('a neighbor that cannot be read is reported, and the others still count', (
   write('named/typo.yaml', 'http-lisen: 127.0.0.1:9381');
   mkdirSync(join(dir, 'unreadable.yaml'));
   write('good.yaml');
-  expect(read().warnings).toEqual([
+  expect(read().unread.map(describeUnread)).toEqual([
     expect.stringContaining(`could not read ${dir}/named/typo.yaml`),
     expect.stringContaining(`could not read ${dir}/unreadable.yaml`),
   ]);
   expect(ports()).toEqual([2390, 9380]);
+});
+
+test('a hand-added learner is declined with the file that has its port, or may have it', async () => {
+  const { dir, write, read } = setUp();
+  const obstacle = () => findObstacle('127.0.0.1', 2600, read());
+  write('named/other.yaml', 'listen-peer-urls: http://127.0.0.1:2600');
+  expect(await obstacle()).toContain(`${dir}/named/other.yaml has its port`);
+  write('named/other.yaml', 'listen-peer-url: http://127.0.0.1:2600');
+  expect(await obstacle()).toContain(`${dir}/named/other.yaml cannot be read`);
 });
 
 test('the next port is free of forty replicas that have never run', async () => {
@@ -80,6 +91,19 @@ test('two names cannot share a data directory or an archive, but instances of on
   expect(attempt({ archive: 's3://backups/ab' })).not.toThrow();
   expect(attempt({ archive: 's3://backups/a', archiveEndpoint: 'http://other' })).not.toThrow();
   expect(attempt({ name: 'a', archive: 's3://backups/a' })).not.toThrow();
+});
+
+test.each([
+  ['s3://backups/a', 's3://backups/a/bases'],
+  ['s3://backups/a', 's3://backups'],
+  ['/srv/backups', '/srv/backups/b'],
+  ['/srv/backups/a', '/srv/x/../backups/'],
+])('beside the archive %s, another name cannot have %s', (other, archive) => {
+  const { write, read } = setUp();
+  write('named/a.yaml', 'name: a', 'data-dir: /srv/a', `archive: ${other}`);
+  expect(() => refuseShared(loadConfig({ archive }, {}), read())).toThrow(
+    /overlaps .* the archive of .*a\.yaml/,
+  );
 });
 
 test('two names share a standby only if each takes a part of it', () => {

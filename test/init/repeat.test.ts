@@ -1,9 +1,11 @@
 import {
   appendFileSync,
+  chownSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
   rmSync,
+  statSync,
   utimesSync,
   writeFileSync,
 } from 'node:fs';
@@ -195,6 +197,22 @@ test('a lost certificate is reported with a remedy', async () => {
   put('ca.crt');
   const { repeat } = setUp({ sourcePki: dir }, { sourceCacert: join(dir, 'lost.crt') });
   await expect(repeat()).rejects.toThrow(/lost\.crt, which is missing: restore/);
+});
+
+test.runIf(process.getuid?.() === 0).each([
+  [65_534, 65_534],
+  [0, 0],
+])("root's new files beside a configuration of user %i belong to %i", async (owner, expected) => {
+  const [{ dir, put }, units] = [temporaryFolder(), temporaryFolder()];
+  const out = put('a.yaml');
+  chownSync(dir, 65_534, 65_534);
+  chownSync(out, owner, owner);
+  const [kitFile, dropIn] = [join(dir, 'kit/config.yaml'), join(units.dir, 'a.d/init.conf')];
+  using files = new NewFiles();
+  for (const path of [kitFile, dropIn]) files.write(path, 'text');
+  expect(await files.keepBeside(out)).toEqual([kitFile, dropIn]);
+  const owners = [dirname(kitFile), kitFile, dropIn].map(path => statSync(path).uid);
+  expect(owners).toEqual([expected, expected, 0]);
 });
 
 test('a dry run can read the files that it does not write', () => {

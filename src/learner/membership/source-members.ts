@@ -78,7 +78,7 @@ export function describeOccupant(
   if (first === undefined || learners.length < maxLearners) return undefined;
   const occupies = `learner ${first.id.toString(16)} (${first.peerUrls.join(',')}) occupies the primary's learner slot`;
   return first.name === ''
-    ? `${occupies}. If it was added for this instance, use its URL in --listen-peer-urls and any --initial-advertise-peer-urls`
+    ? `${occupies}. If it was added for this instance, and no other configuration has its port, use its URL in --listen-peer-urls and any --initial-advertise-peer-urls`
     : `${occupies}. Promote or remove that etcd server first`;
 }
 
