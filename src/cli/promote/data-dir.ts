@@ -94,7 +94,7 @@ async function promoteInProcess(
     const { promotion, ha } = status;
     printer?.show(promotion && withIgnoredOptions(promotion, request));
     printer?.explainAlarm(status);
-    if (ha?.role === 'passive') activeHint = describeActiveInstance(ha);
+    if (ha?.role === 'passive') activeHint = describeActiveInstance(ha, config.config);
     if (activeHint !== undefined || (promotion !== undefined && hasEnded(promotion))) server.stop();
   }, POLL_MS);
   try {

@@ -1,4 +1,5 @@
 import type { Logger } from '../../base/logger.ts';
+import { shellQuote } from '../../base/util/shell-quote.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { usesStoredOptions } from '../../config/stored-options.ts';
@@ -47,7 +48,14 @@ export async function verifyTarget(
   return status;
 }
 
-export function describeActiveInstance({ writer }: NonNullable<Status['ha']>): string {
+/** @param file the configuration with the admin token. Beside --http-url, --name does not select it. */
+export function describeActiveInstance(
+  { writer }: Pick<NonNullable<Status['ha']>, 'writer'>,
+  file?: string,
+): string {
   const active = writer === undefined ? 'another instance' : `${writer.name} at ${writer.url}`;
-  return `this instance is passive, and ${active} is active: run this command on its host, or pass its address with --http-url`;
+  const text = `this instance is passive, and ${active} is active: run this command on its host`;
+  if (writer === undefined) return text;
+  const login = file ? `--config=${shellQuote(file)}` : 'and its --http-token-file';
+  return `${text}, or add --http-url=${shellQuote(writer.url)} ${login}`;
 }

@@ -2,6 +2,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
 import { backoffMs } from '../../base/util/backoff.ts';
+import { shellQuote } from '../../base/util/shell-quote.ts';
 import { isSuccessor } from '../../base/util/successor-id.ts';
 import { hasUrl } from './source-members.ts';
 
@@ -87,11 +88,12 @@ export function planLearner(facts: LearnerFacts): LearnerPlan {
   const voter = others.find(member => !member.isLearner);
   if (voter !== undefined) {
     const id = voter.id.toString(16);
-    const command = `etcdctl member remove ${id}`;
+    const endpoints = members.flatMap(({ isLearner, clientUrls }) => (isLearner ? [] : clientUrls));
+    const command = `etcdctl member remove ${id} --endpoints=${shellQuote(endpoints.join())}`;
     // A source that had one member cannot commit anything without its second voter, not even that
     // voter's removal.
     const restartAdvice = `restart the instance at ${voter.peerUrls.join(', ')} with its data directory`;
-    const text = `learner ${id} of another instance was promoted to voter, and no process is voting for it: ${restartAdvice}; or, if the primary has a leader, run: ${command}`;
+    const text = `learner ${id} of another instance was promoted to voter, and no process is voting for it: ${restartAdvice}; or, if the primary has a leader, run \`${command}\``;
     throw new SyncerError('SEAT_PROMOTED', text, { command });
   }
   const failedAttempts = keep === undefined ? (record?.fruitless ?? 0) : 0;

@@ -111,9 +111,9 @@ describe('choosing the learner for a newly active instance', () => {
   });
 
   test("never removes a voter, even if it was another instance's learner", () => {
-    const members = [VOTER, member(7n, OTHER, false)];
+    const members = [{ ...VOTER, clientUrls: ['http://a:2379'] }, member(7n, OTHER, false)];
     const attempt = () => plan({ members, record: record({}) });
-    expect(attempt).toThrow(/etcdctl member remove 7$/);
+    expect(attempt).toThrow('etcdctl member remove 7 --endpoints=http://a:2379');
     // A one-member source cannot remove the voter, because the removal needs its vote.
     expect(attempt).toThrow(`restart the instance at ${OTHER} with its data directory`);
   });
