@@ -176,6 +176,7 @@ feature(
     wait(10),
     untilRefused,
     succeeds('resync', 'The standby is left as it is'),
+    changes('resync', false),
     follows('a', 'raft'),
   ],
   KEPT,
