@@ -3,11 +3,11 @@ import type { IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { errorText } from '../base/errors/errors.ts';
 import { diskSpaceShortage } from '../base/util/files.ts';
+import { WriteBehind } from '../base/util/write-behind.ts';
 import { WireError } from '../etcd/wire/cursor.ts';
 import { SnapshotMessageParser } from '../etcd/wire/snapshot-message-parser.ts';
 import { type Message, MessageType } from '../etcd/wire/types.ts';
 import { RECEIVING_PREFIX } from '../storage/snapshot/pending-snapshots.ts';
-import { WriteBehind } from '../storage/snapshot/write-behind.ts';
 import type { SnapshotObserver } from './types.ts';
 
 /**

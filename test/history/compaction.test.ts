@@ -104,13 +104,14 @@ test.each([
 test('the search ends at the finished compaction', async () => {
   const writes = Array.from({ length: 9_000 }, (_, i): Write => [2 + i, `key-${i}`, 2]);
   await using file = await fileOf([...writes, [9_002, 'key-0', 3]], 9_001);
-  const leaves = file.leaves.bind(file);
+  const scanKeys = file.scanKeys.bind(file);
   const read = { ascending: 0, descending: 0 };
-  vi.spyOn(file, 'leaves').mockImplementation(async function* (name, direction = 'ascending') {
-    for await (const leaf of leaves(name, direction)) {
-      read[direction] += leaf.count;
-      yield leaf;
-    }
+  vi.spyOn(file, 'scanKeys').mockImplementation(async function* (options) {
+    for await (const leaves of scanKeys(options))
+      for (const leaf of leaves) {
+        read[options.direction ?? 'ascending'] += leaf.count;
+        yield [leaf];
+      }
   });
   expect((await compact(file, 9_002)).revisions[0]).toBe(3);
   expect(read.ascending).toBe(9_001);

@@ -1,5 +1,6 @@
 import type { FileHandle } from 'node:fs/promises';
 import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
+import type { Durability } from '../../base/util/write-behind.ts';
 import { encodeMeta, META_PAGES } from './meta.ts';
 import { BUCKET_FLAG, PAGE_HEADER_BYTES, PageFlag } from './page.ts';
 import { PageFile, writeHeader } from './page-file.ts';
@@ -16,6 +17,16 @@ export function elementOf(key: Uint8Array, value: Uint8Array): Element {
   return { bytes, start: 0, keySize: key.length, valueSize: value.length };
 }
 
+interface WriterOptions {
+  /**
+   * A bucket of another database, whose pages keep their IDs and are not copied. The file is then a
+   * patch to that database (patched-database.ts).
+   */
+  readonly kept?: { readonly name: ByteString; readonly tree: TreePages } | undefined;
+  /** 'durable' syncs the pages as they are written, which leaves little for the caller's final sync. */
+  readonly durability?: Durability;
+}
+
 /**
  * Writes a new bbolt database sequentially, one bucket at a time, to build the snapshot files that
  * a standby cluster starts from. Regardless of the file's size, it holds only one batch of elements
@@ -26,25 +37,21 @@ export class DatabaseWriter {
   readonly #roots = new Map<ByteString, number | undefined>();
   readonly #isPatch: boolean;
 
-  /**
-   * @param handle an empty file
-   * @param kept a bucket of another database, whose pages keep their IDs and are not copied. The
-   *   file is then a patch to that database (patched-database.ts).
-   */
-  constructor(handle: FileHandle, kept?: { readonly name: ByteString; readonly tree: TreePages }) {
-    this.#file = new PageFile(handle, kept?.tree.pageSize, kept?.tree.end);
+  /** @param handle an empty file */
+  constructor(handle: FileHandle, { kept, durability = 'temporary' }: WriterOptions = {}) {
+    this.#file = new PageFile(handle, durability, kept?.tree.pageSize, kept?.tree.end);
     this.#isPatch = kept !== undefined;
     if (kept !== undefined) this.#roots.set(kept.name, kept.tree.root);
   }
 
-  /** Writes a bucket. Its elements must be in key order. */
+  /** Writes a bucket. Its elements must be in key order. A batch's memory may be reused for the next. */
   async bucket(
     name: ByteString,
     batches: AsyncIterable<readonly Element[]> | Iterable<readonly Element[]>,
   ): Promise<void> {
     const tree = new TreeWriter(this.#file);
     for await (const batch of batches) {
-      for (const element of batch) tree.add(element);
+      tree.addAll(batch);
       await this.#file.flush();
     }
     this.#roots.set(name, tree.end());
@@ -56,9 +63,11 @@ export class DatabaseWriter {
    */
   async end(): Promise<number> {
     const rootBucket = new TreeWriter(this.#file, BUCKET_FLAG);
-    for (const name of [...this.#roots.keys()].sort()) {
-      rootBucket.add(elementOf(fromByteString(name), bucketValue(this.#roots.get(name))));
-    }
+    rootBucket.addAll(
+      [...this.#roots.keys()]
+        .sort()
+        .map(name => elementOf(fromByteString(name), bucketValue(this.#roots.get(name)))),
+    );
     const root = rootBucket.end() ?? this.#file.page(PageFlag.Leaf, 0, PAGE_HEADER_BYTES).id;
     // An empty freelist saves etcd from scanning every page to rebuild it on first start. A
     // patched database has free pages, which that scan finds.

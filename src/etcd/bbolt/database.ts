@@ -1,6 +1,5 @@
 import { type ByteString, toByteString } from '../../base/model/bytes.ts';
 import { MAX_FRAME_BYTES } from '../wire/msgapp-stream.ts';
-import type { BlockFile } from './block-file.ts';
 import { snapshotDamaged } from './errors.ts';
 import type { Meta } from './meta.ts';
 import {
@@ -11,8 +10,8 @@ import {
   PageFlag,
   readHeader,
 } from './page.ts';
+import { type Allocate, type PageReader, reusedMemory } from './page-reader.ts';
 import { PageSet } from './page-set.ts';
-import { LOOK_AHEAD_PAGES, readIfScattered } from './scattered-pages.ts';
 import type { TreePages } from './tree-pages.ts';
 
 /**
@@ -29,6 +28,8 @@ const MAX_BUCKETS = 1_000;
 const BUCKET_HEADER_BYTES = 16;
 /** Limit on the nesting depth of buckets; etcd does not nest them. */
 const MAX_NESTING = 16;
+/** How many of a branch's children are read at once. etcd's branches have fewer. */
+const CHILDREN_PER_READ = 128;
 
 /** A bucket: either the root page of its tree, or an inline page stored in its parent. */
 export interface Bucket {
@@ -40,14 +41,18 @@ export interface Bucket {
 
 export type Direction = 'ascending' | 'descending';
 
-/** A branch page on the path to the current leaf, with the bounds of its keys. */
-interface Frame {
-  readonly page: Page;
-  readonly bounds: KeyBounds;
-  /** Number of children visited so far. */
-  visited: number;
-  /** The children that have been read ahead, by ID, which last until `visited` reaches `end`. */
-  ahead?: { readonly pages: ReadonlyMap<number, Buffer>; readonly end: number };
+export interface ScanOptions {
+  readonly direction?: Direction | undefined;
+  /** 'reused' is faster, but a batch is then valid only until the next is requested. */
+  readonly memory?: 'new' | 'reused';
+  /** Collects the pages on the way. */
+  readonly tree?: TreePages;
+}
+
+interface Scan extends ScanOptions {
+  readonly seen: PageSet;
+  /** By depth, because a branch is needed until its last leaf has been read. */
+  readonly allocators: Allocate[];
 }
 
 /**
@@ -55,16 +60,15 @@ interface Frame {
  * validated in full before it is used, and a traversal fails if it reaches the same page twice.
  * Methods throw SNAPSHOT_DAMAGED for invalid data and SNAPSHOT_READ for I/O errors.
  *
- * Memory use is the file's block cache, a page and some of its children per tree level, and one bit
- * per page of the file.
+ * Memory use is a branch's children for each level of the tree, and one bit per page of the file.
  */
 export class Database {
-  readonly file: BlockFile;
+  readonly file: PageReader;
   readonly meta: Meta;
 
-  constructor(file: BlockFile, meta: Meta) {
+  constructor(file: PageReader) {
     this.file = file;
-    this.meta = meta;
+    this.meta = file.meta;
   }
 
   /**
@@ -120,57 +124,21 @@ export class Database {
     return { root, inline, inlineOffset: leaf.id * this.meta.pageSize + start };
   }
 
-  /**
-   * Yields the leaves of a bucket in ascending or descending key order. A leaf stays valid after
-   * the iteration has moved on.
-   *
-   * @param tree collects the pages on the way
-   */
-  async *leaves(
+  /** Yields the leaves of a bucket in key order. A leaf stays valid after the iteration has moved on. */
+  async *leaves(bucket: Bucket, seen: PageSet, direction?: Direction): AsyncGenerator<Page> {
+    for await (const leaves of this.scan(bucket, seen, { direction })) yield* leaves;
+  }
+
+  /** Like `leaves`, in batches. Damage is thrown only after the leaves before it have been yielded. */
+  async *scan(
     bucket: Bucket,
     seen: PageSet,
-    direction: Direction = 'ascending',
-    tree?: TreePages,
-  ): AsyncGenerator<Page> {
-    if (bucket.inline !== undefined) {
-      yield bucket.inline;
-      return;
-    }
-    const path: Frame[] = [];
-    let next: Page | undefined = await this.#readPage(bucket.root, NO_BOUNDS, seen);
-    let bounds = NO_BOUNDS;
-    for (;;) {
-      if (next?.isLeaf === true) {
-        // bbolt removes leaves that lose their last element (node.rebalance).
-        if (next.count === 0 && path.length > 0) throw this.#damaged(next.id, 'the leaf is empty');
-        tree?.add(next, bounds, path.length);
-        yield next;
-      } else if (next !== undefined) {
-        if (path.length === MAX_DEPTH) throw this.#damaged(next.id, 'the tree is too deep');
-        tree?.add(next, bounds, path.length);
-        path.push({ page: next, bounds, visited: 0 });
-      }
-      const frame = path.at(-1);
-      if (frame === undefined) return;
-      if (frame.visited === frame.page.count) {
-        path.pop();
-        next = undefined;
-        continue;
-      }
-      const { page } = frame;
-      if (frame.visited === (frame.ahead?.end ?? 0)) await this.#readAhead(frame, direction);
-      const index = childIndex(page, frame.visited, direction);
-      frame.visited += 1;
-      bounds = {
-        min: page.key(index),
-        max: index + 1 < page.count ? page.key(index + 1) : frame.bounds.max,
-      };
-      const id = page.child(index);
-      // Most pages are cached, and an await for each would cost more than reading it.
-      next =
-        this.#cachedPage(id, bounds, seen, frame.ahead?.pages.get(id)) ??
-        (await this.#readPage(id, bounds, seen));
-    }
+    options: ScanOptions,
+  ): AsyncGenerator<readonly Page[]> {
+    const root = bucket.inline ?? (await this.#readPage(bucket.root, NO_BOUNDS, seen));
+    if (bucket.inline === undefined) options.tree?.add(root, NO_BOUNDS, 0);
+    if (root.isLeaf) yield [root];
+    else yield* this.#scanBranch(root, NO_BOUNDS, 1, { ...options, seen, allocators: [] });
   }
 
   /**
@@ -197,7 +165,7 @@ export class Database {
   async checkFreelist(seen: PageSet): Promise<void> {
     const id = this.meta.freelist;
     if (id === undefined) return;
-    const header = await this.file.read(id * this.meta.pageSize, PAGE_HEADER_BYTES);
+    const header = await this.file.read(id, 1);
     const { id: headerId, flags, overflow } = readHeader(header);
     if (headerId !== id) throw this.#misplaced(id, header);
     if (flags !== PageFlag.Freelist)
@@ -208,35 +176,58 @@ export class Database {
       throw this.#damaged(id, 'the freelist overlaps a page that is in use');
   }
 
-  async #readAhead(frame: Frame, direction: Direction): Promise<void> {
-    const { page, visited } = frame;
-    const end = Math.min(page.count, visited + LOOK_AHEAD_PAGES);
-    const ids: number[] = [];
-    for (let i = visited; i < end; i += 1) ids.push(page.child(childIndex(page, i, direction)));
-    frame.ahead = { pages: await readIfScattered(this.file, this.meta, ids), end };
-  }
-
-  /** Returns the page if it has been read ahead, or lies entirely within one cached block. */
-  #cachedPage(id: number, bounds: KeyBounds, seen: PageSet, ahead?: Buffer): Page | undefined {
-    const { pageSize, highWater } = this.meta;
-    if (id < 2 || id >= highWater) return undefined;
-    const head = ahead ?? this.file.cached(id * pageSize, pageSize);
-    if (head === undefined) return undefined;
-    const size = (head.readUInt32LE(12) + 1) * pageSize;
-    const bytes = size === head.length ? head : this.file.cached(id * pageSize, size);
-    if (bytes === undefined) return undefined;
-    this.#markVisited(id, head, seen);
-    return Page.check(this.file.path, id, bytes, bounds);
+  /** @param depth of the branch's children */
+  async *#scanBranch(
+    branch: Page,
+    { max }: KeyBounds,
+    depth: number,
+    scan: Scan,
+  ): AsyncGenerator<readonly Page[]> {
+    if (depth > MAX_DEPTH) throw this.#damaged(branch.id, 'the tree is too deep');
+    const { seen, tree, allocators } = scan;
+    if (scan.memory === 'reused') allocators[depth] ??= reusedMemory();
+    for (const indexes of childIndexes(branch, scan.direction)) {
+      const ids = indexes.map(index => branch.child(index));
+      const read = await this.file.readAll(ids, allocators[depth]);
+      const leaves: Page[] = [];
+      try {
+        for (const index of indexes) {
+          const id = branch.child(index);
+          const isLast = index === branch.count - 1;
+          const bounds = { min: branch.key(index), max: isLast ? max : branch.key(index + 1) };
+          const bytes = read.get(id);
+          // A batch has at most one large page.
+          if (bytes === undefined && leaves.length > 0) yield leaves.splice(0);
+          if (bytes !== undefined) this.#markVisited(id, bytes, seen);
+          const page = bytes
+            ? Page.check(this.file.path, id, bytes, bounds)
+            : await this.#readPage(id, bounds, seen);
+          // bbolt removes leaves that lose their last element (node.rebalance).
+          if (page.count === 0) throw this.#damaged(id, 'the leaf is empty');
+          tree?.add(page, bounds, depth);
+          if (page.isLeaf) leaves.push(page);
+          else {
+            if (leaves.length > 0) yield leaves.splice(0);
+            yield* this.#scanBranch(page, bounds, depth + 1, scan);
+          }
+        }
+      } catch (error) {
+        if (leaves.length > 0) yield leaves;
+        throw error;
+      }
+      if (leaves.length > 0) yield leaves;
+    }
   }
 
   async #readPage(id: number, bounds: KeyBounds, seen: PageSet): Promise<Page> {
-    const { pageSize, highWater } = this.meta;
+    const { highWater } = this.meta;
     if (id < 2 || id >= highWater) {
       throw this.#damaged(id, `the page ID is outside the valid range, 2 to ${highWater - 1}`);
     }
-    const head = await this.file.read(id * pageSize, PAGE_HEADER_BYTES);
-    const size = this.#markVisited(id, head, seen) * pageSize;
-    return Page.check(this.file.path, id, await this.file.read(id * pageSize, size), bounds);
+    const head = await this.file.read(id, 1);
+    const span = this.#markVisited(id, head, seen);
+    const bytes = span === 1 ? head : await this.file.read(id, span);
+    return Page.check(this.file.path, id, bytes, bounds);
   }
 
   /**
@@ -272,6 +263,10 @@ export class Database {
   }
 }
 
-function childIndex(branch: Page, visited: number, direction: Direction): number {
-  return direction === 'ascending' ? visited : branch.count - 1 - visited;
+/** Yields the indexes of a branch's children, in the groups that are read at once. */
+function* childIndexes({ count }: Page, direction?: Direction): Generator<number[]> {
+  for (let done = 0; done < count; done += CHILDREN_PER_READ)
+    yield Array.from({ length: Math.min(CHILDREN_PER_READ, count - done) }, (_, i) =>
+      direction === 'descending' ? count - 1 - done - i : done + i,
+    );
 }

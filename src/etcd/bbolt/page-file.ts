@@ -1,12 +1,13 @@
 import type { FileHandle } from 'node:fs/promises';
+import { writeAll } from '../../base/util/files.ts';
+import { type Durability, WriteBehind } from '../../base/util/write-behind.ts';
 import { META_PAGES } from './meta.ts';
 import { PAGE_HEADER_BYTES } from './page.ts';
 
 /** bbolt's default page size on nearly all machines. bbolt can open files of any page size. */
 const DEFAULT_PAGE_SIZE = 4096;
-const CHUNK_BYTES = 1024 * 1024;
 
-/** A newly allocated page: a header followed by zeros. */
+/** A newly allocated page: a header followed by zeros. It must be filled before the next is allocated. */
 interface NewPage {
   readonly id: number;
   readonly bytes: Buffer;
@@ -16,19 +17,25 @@ interface NewPage {
 export class PageFile {
   readonly pageSize: number;
   readonly #handle: FileHandle;
-  /** Full chunks that have not been written yet. */
-  readonly #full: Buffer[] = [];
-  #chunk = Buffer.alloc(CHUNK_BYTES);
+  readonly #output: WriteBehind;
+  /** Zeros, after the pages since the last flush. */
+  #buffer: Buffer;
   #used: number;
   #pages: number;
-  #writing = Promise.resolve();
 
   /** @param firstPage the ID of the page that follows the meta pages in this file */
-  constructor(handle: FileHandle, pageSize = DEFAULT_PAGE_SIZE, firstPage = META_PAGES) {
+  constructor(
+    handle: FileHandle,
+    durability: Durability,
+    pageSize = DEFAULT_PAGE_SIZE,
+    firstPage = META_PAGES,
+  ) {
     this.pageSize = pageSize;
     this.#handle = handle;
+    this.#output = new WriteBehind(handle, durability);
     // The meta pages are reserved here and written last.
     this.#used = META_PAGES * pageSize;
+    this.#buffer = Buffer.alloc(this.#used);
     this.#pages = firstPage;
   }
 
@@ -50,32 +57,25 @@ export class PageFile {
     return { id, bytes: buffer };
   }
 
-  /** Writes the full chunks. The last is written while the next fills, so a later call throws its error. */
+  /** The disk writes while the next pages are filled, so a later call may throw the error. */
   async flush(): Promise<void> {
-    for (const chunk of this.#full.splice(0)) {
-      await this.#writing;
-      this.#writing = this.#handle.writeFile(chunk);
-      // Until it is awaited, a failure must not count as an unhandled rejection.
-      this.#writing.catch(() => undefined);
-    }
+    await this.#output.write(this.#buffer.subarray(0, this.#used));
+    this.#buffer.fill(0, 0, this.#used);
+    this.#used = 0;
   }
 
-  /** Writes the remaining pages, then the two meta pages at the start of the file. */
+  /** Writes the remaining pages, then the two meta pages at the start of the file, without a sync. */
   async end(metas: Buffer): Promise<void> {
-    this.#full.push(this.#chunk.subarray(0, this.#used));
     await this.flush();
-    await this.#writing;
-    await this.#handle.write(metas, 0, metas.length, 0);
+    await this.#output.end();
+    await writeAll(this.#handle, [metas], 0);
   }
 
   #allocate(bytes: number): Buffer {
-    if (this.#used + bytes > this.#chunk.length) {
-      this.#full.push(this.#chunk.subarray(0, this.#used));
-      this.#chunk = Buffer.alloc(Math.max(CHUNK_BYTES, bytes));
-      this.#used = 0;
-    }
     this.#used += bytes;
-    return this.#chunk.subarray(this.#used - bytes, this.#used);
+    if (this.#used > this.#buffer.length)
+      this.#buffer = Buffer.concat([this.#buffer], 2 * this.#used);
+    return this.#buffer.subarray(this.#used - bytes, this.#used);
   }
 }
 

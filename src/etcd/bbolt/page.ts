@@ -31,8 +31,13 @@ export function readHeader(bytes: Buffer): PageHeader {
     id: readUint64(bytes, 0),
     flags: bytes.readUInt16LE(8),
     count: bytes.readUInt16LE(10),
-    overflow: bytes.readUInt32LE(12),
+    overflow: overflowOf(bytes, 0),
   };
+}
+
+/** Returns the number of additional pages that the page at offset `at` spans. */
+export function overflowOf(bytes: Buffer, at: number): number {
+  return bytes.readUInt32LE(at + 12);
 }
 
 /** Loses precision above 2^53, which is harmless because no file has that many pages. */
@@ -172,6 +177,10 @@ export class Page {
     }
     return undefined;
   }
+}
+
+export function sizeOf(pages: readonly Page[]): number {
+  return pages.reduce((sum, { bytes }) => sum + bytes.length, 0);
 }
 
 /** Orders two byte ranges. Keys are short, so this loop is cheaper than calling Buffer.compare. */

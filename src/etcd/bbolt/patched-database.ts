@@ -1,12 +1,9 @@
 import { type FileHandle, open } from 'node:fs/promises';
 import { writeAll } from '../../base/util/files.ts';
-import { readExactly } from './block-file.ts';
 import { snapshotDamaged } from './errors.ts';
 import { META_PAGES, readerOf, readMeta, readVersion } from './meta.ts';
+import { readRange } from './page-reader.ts';
 import type { TreePages } from './tree-pages.ts';
-
-/** A multiple of every page size. */
-const CHUNK_BYTES = 1024 * 1024;
 
 /** The database that a patch applies to, and the tree that it keeps. */
 interface PatchBase {
@@ -77,19 +74,4 @@ async function keptRange(
   if ((await readVersion(path, readerOf(file))) !== tree.version)
     throw snapshotDamaged(path, undefined, 'the file was replaced after it was verified');
   return [META_PAGES * tree.pageSize, tree.end * tree.pageSize];
-}
-
-/** Reuses one buffer, because V8 runs a full collection for every 64 MB of new ones. */
-async function* readRange(
-  path: string,
-  file: FileHandle,
-  start: number,
-  end: number,
-): AsyncGenerator<Buffer> {
-  const buffer = Buffer.allocUnsafeSlow(CHUNK_BYTES);
-  for (let at = start; at < end; at += CHUNK_BYTES) {
-    const chunk = buffer.subarray(0, end - at);
-    await readExactly(path, file, [chunk], at);
-    yield chunk;
-  }
 }

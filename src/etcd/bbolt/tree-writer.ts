@@ -41,15 +41,19 @@ export class TreeWriter {
     this.#elementFlags = elementFlags;
   }
 
-  /**
-   * Adds an element, whose key must be greater than all previous keys. Its bytes are not copied
-   * until the page is full.
-   */
-  add(element: Element): void {
-    const bytes = ELEMENT_BYTES + element.keySize + element.valueSize;
-    if (this.#bytes + bytes > this.#file.pageSize && this.#elements.length > 0) this.#writeLeaf();
-    this.#elements.push(element);
-    this.#bytes += bytes;
+  /** Adds elements, whose keys must be greater than all previous keys. Their bytes are not kept. */
+  addAll(elements: readonly Element[]): void {
+    let copied = this.#elements.length;
+    for (const element of elements) {
+      const bytes = ELEMENT_BYTES + element.keySize + element.valueSize;
+      if (this.#bytes + bytes > this.#file.pageSize && this.#elements.length > 0) {
+        this.#writeLeaf();
+        copied = 0;
+      }
+      this.#elements.push(element);
+      this.#bytes += bytes;
+    }
+    this.#elements.push(...this.#elements.splice(copied).map(copyOf));
   }
 
   /**
@@ -99,7 +103,7 @@ export class TreeWriter {
       this.#writeBranch(level, branch.children.length - 1);
     }
     // Copy the key: a view would keep its whole buffer in memory.
-    branch.keys.push(Uint8Array.from(firstKey));
+    branch.keys.push(new Uint8Array(firstKey));
     branch.children.push(id);
     branch.bytes += bytes;
   }
@@ -124,6 +128,11 @@ export class TreeWriter {
     branch.hasPages = true;
     this.#addChild(level + 1, keys[0] as Uint8Array, id);
   }
+}
+
+function copyOf({ bytes, start, keySize, valueSize }: Element): Element {
+  const copy = Buffer.from(bytes.subarray(start, start + keySize + valueSize));
+  return { bytes: copy, start: 0, keySize, valueSize };
 }
 
 /**

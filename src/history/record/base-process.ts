@@ -29,21 +29,26 @@ async function makeBase(job: HistoryJob): Promise<Base> {
   const { root, dir } = job;
   using workspace = await Workspace.create({ parent: pathOf.work(root), historyRoot: root });
   const out = join(workspace.dir, 'base.db');
-  const base = await writeBase(job, out, workspace);
-  await storeBaseCrc(dir, out);
-  await rename(out, pathOf.base(dir, base));
-  await syncDirectory(dir);
-  return base;
-}
-
-async function writeBase(job: HistoryJob, out: string, workspace: Workspace): Promise<Base> {
-  const { root, dir, timeMs } = job;
   const folders = await listTimelines(root);
   const folder = required(
     folders.find(each => each.dir === dir),
     `the timeline ${dir}`,
   );
-  if (job.kind === 'inherit') return await inheritBase(folders, folder, out, workspace);
+  const base = await (job.kind === 'inherit'
+    ? inheritBase(folders, folder, out, workspace)
+    : writeBase(job, folder, out, workspace));
+  await storeBaseCrc(folder, out);
+  await rename(out, pathOf.base(dir, base));
+  await syncDirectory(dir);
+  return base;
+}
+
+async function writeBase(
+  job: Exclude<HistoryJob, { kind: 'inherit' }>,
+  folder: TimelineFolder,
+  out: string,
+  workspace: Workspace,
+): Promise<Base> {
   const { index, revision } =
     job.kind === 'import'
       ? await importSnapshot(job, folder, out, workspace)
@@ -53,7 +58,7 @@ async function writeBase(job: HistoryJob, out: string, workspace: Workspace): Pr
           workspace,
           isBase: true,
         });
-  return { index, revision, timeMs };
+  return { index, revision, timeMs: job.timeMs };
 }
 
 /** Verifies a snapshot, and copies it with a checksum, which one from the leader lacks. */

@@ -8,7 +8,7 @@ import type { KindWith } from '../../etcd/wire/request-traits.ts';
 import type { Compare, Entry, Request, RequestOp, TxnRequest } from '../../etcd/wire/types.ts';
 import { bothBranches, walkTxn } from '../../etcd/wire/walk-txn.ts';
 import { KeySet } from '../../storage/snapshot/key-set.ts';
-import type { SnapshotFile, SnapshotRow } from '../../storage/snapshot/snapshot-file.ts';
+import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { payloadOf } from '../request.ts';
 import { ALWAYS, includes, type Selection, selectsWrite } from '../selection.ts';
 import type { Base } from '../store/layout.ts';
@@ -80,9 +80,9 @@ export class Footprint {
   }
 
   /** True if the state needs this row. Rows must be offered oldest first. */
-  admit({ key, record }: Pick<SnapshotRow, 'key'> & Partial<SnapshotRow>): boolean {
+  admit(key: ByteString, lease: bigint): boolean {
     // A later row may detach the key from the lease, so that row is needed too.
-    if (record?.lease && this.#leases.has(record.lease)) this.#keys.add(key);
+    if (lease !== 0n && this.#leases.has(lease)) this.#keys.add(key);
     return this.#keys.has(key) || this.#isInRange(key);
   }
 

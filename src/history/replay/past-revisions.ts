@@ -1,5 +1,6 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { Change, StateReader } from '../../base/model/changes.ts';
+import type { RowFilter } from '../../storage/snapshot/rows.ts';
 import type {
   KeySnapshot,
   SnapshotFile,
@@ -26,8 +27,14 @@ export function oldestRevision({ meta }: SnapshotFile): number {
 /**
  * Presents a snapshot as it was when it had just been compacted at `revision`. That may also lie
  * beyond its own, as after `etcdutl snapshot restore --bump-revision`.
+ *
+ * @param filter is offered the rows up to that revision
  */
-export function snapshotAt(snapshot: SnapshotFile, revision: number): KeySnapshot {
+export function snapshotAt(
+  snapshot: SnapshotFile,
+  revision: number,
+  filter?: RowFilter,
+): KeySnapshot {
   const { path, meta } = snapshot;
   const compactRevision = revision > meta.revision ? revision : meta.compactRevision;
   return {
@@ -35,7 +42,9 @@ export function snapshotAt(snapshot: SnapshotFile, revision: number): KeySnapsho
     meta: { ...meta, revision, compactRevision },
     leases: () => snapshot.leases(),
     async *rows() {
-      for await (const rows of snapshot.rows('ascending', 'loading the snapshot')) {
+      const orLater: RowFilter | undefined =
+        filter && ((key, lease, written) => written > revision || filter(key, lease, written));
+      for await (const rows of snapshot.rows('ascending', 'loading the snapshot', orLater)) {
         const kept = rows.filter(row => row.revision <= revision);
         yield kept;
         if (kept.length < rows.length) return;
@@ -52,27 +61,22 @@ export async function* revisionsAfter(
   from: number,
 ): AsyncGenerator<readonly PastRevision[]> {
   let current = { revision: from, rows: [] as SnapshotRow[] };
-  for await (const rows of snapshot.rows()) {
+  const isLater: RowFilter = (_key, _lease, revision) => revision > from;
+  for await (const rows of snapshot.rows('ascending', undefined, isLater)) {
     const complete: PastRevision[] = [];
     for (const row of rows) {
       const { revision } = row;
-      if (revision <= from) continue;
       if (revision > current.revision) {
         if (current.rows.length > 0) complete.push(current);
         current = { revision, rows: [] };
       }
-      current.rows.push(copyOf(row));
+      current.rows.push(row);
     }
     yield complete;
   }
   if (current.rows.length > 0) yield [current];
   const { revision } = snapshot.meta;
   if (revision > current.revision) yield [{ revision, rows: [] }];
-}
-
-/** A row's value is a view, which keeps a whole block of the file in memory. */
-export function copyOf({ key, revision, record }: SnapshotRow): SnapshotRow {
-  return { key, revision, record: record && { ...record, value: Buffer.from(record.value) } };
 }
 
 /** @param state the data before the revision */

@@ -16,7 +16,7 @@ import type { Base } from '../store/layout.ts';
 import type { SourceFacts } from '../store/source-facts.ts';
 import { readCarried, type Uncertainty } from './carried.ts';
 import { Footprint, type Interest } from './footprint.ts';
-import { changesOf, copyOf, revisionsAfter, snapshotAt } from './past-revisions.ts';
+import { changesOf, revisionsAfter, snapshotAt } from './past-revisions.ts';
 import type { ReplayInput, Timeline } from './timeline.ts';
 import { applyWatchedEntry } from './watched-entry.ts';
 import type { Workspace } from './workspace.ts';
@@ -57,18 +57,14 @@ export class Replay implements AsyncDisposable {
     this.#dir = dir;
   }
 
-  /**
-   * @param interest lets the state leave out the keys that neither it nor an entry needs
-   * @param hash see `Timeline.open`
-   */
+  /** @param interest lets the state leave out the keys that neither it nor an entry needs */
   static async open(
     timeline: Timeline,
     base: Base,
     workspace: Workspace,
     interest?: Interest,
-    hash?: 'check' | 'known',
   ): Promise<Replay> {
-    const input = await timeline.open(base, hash);
+    const input = await timeline.open(base);
     let replay: Replay | undefined;
     try {
       const dir = await mkdtemp(join(workspace.dir, 'state-'));
@@ -164,7 +160,10 @@ export class Replay implements AsyncDisposable {
           alternatives: undefined,
         };
         const kept = changes.filter(
-          each => !('key' in each) || this.#footprint?.admit(each) !== false,
+          each =>
+            !('key' in each) ||
+            this.#footprint?.admit(each.key, each.kind === 'put' ? each.record.lease : 0n) !==
+              false,
         );
         state.advance(state.resolved, kept);
         this.#held.changes += kept.length;
@@ -181,13 +180,13 @@ export class Replay implements AsyncDisposable {
     if (this.#footprint === undefined) await workspace.requireSpace(snapshot.meta.bytes);
     // Reading the rows validates them too, and a checksum vouches for the rest of the file.
     if (!snapshot.meta.hasHash) await snapshot.verify();
-    const past = snapshotAt(snapshot, revision);
+    const past = snapshotAt(snapshot, revision, this.#footprint?.admit.bind(this.#footprint));
     const carried = await readCarried(snapshot);
     const position = { index, term: snapshot.meta.term };
     const store = await this.state.openGeneration(index);
     const { signal } = workspace;
     try {
-      await loadState({ ...past, rows: () => this.#neededRows(past) }, store, {
+      await loadState({ ...past, rows: () => this.#whileSpaceLasts(past) }, store, {
         position,
         membership: carried?.membership,
         onProgress: () => undefined,
@@ -203,12 +202,11 @@ export class Replay implements AsyncDisposable {
     this.#uncertain = carried.uncertain;
   }
 
-  async *#neededRows(snapshot: KeySnapshot): AsyncGenerator<readonly SnapshotRow[]> {
-    const footprint = this.#footprint;
+  async *#whileSpaceLasts(snapshot: KeySnapshot): AsyncGenerator<readonly SnapshotRow[]> {
     for await (const rows of snapshot.rows()) {
       this.#workspace.signal.throwIfAborted();
       await this.#workspace.keepSpace();
-      yield footprint ? rows.filter(row => footprint.admit(row)).map(copyOf) : rows;
+      yield rows;
     }
   }
 

@@ -7,6 +7,7 @@ import { unlessMissing } from '../../base/util/unless-missing.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { checkTrailerInThread } from '../../storage/snapshot/trailer.ts';
+import { openIntactBase } from '../store/base-crc.ts';
 import { damaged } from '../store/damaged.ts';
 import {
   type Base,
@@ -49,7 +50,6 @@ export function storedTimeline(
     endsInGap: false,
     marks: base => readMarks(dir, base),
     authAt: base => readAuth(folder, base),
-    checkBase: (base, signal) => checkBase(folder, base, signal),
     open: (base, hash) => openInput(folder, base, commit, hash),
   };
 }
@@ -59,15 +59,14 @@ export function openBase(path: string, hash?: 'check' | 'known'): Promise<Snapsh
   return withDamageError(path, SnapshotFile.open(path, hash));
 }
 
-/** See `Timeline.checkBase`. */
+/** Checks a base's trailing hash in another thread. Throws HISTORY_DAMAGED. */
 export async function checkBase(
   folder: TimelineFolder,
   base: Base,
   signal: AbortSignal,
-  priority?: 'background',
 ): Promise<void> {
   const path = await findBase(folder, base);
-  await withDamageError(path, checkTrailerInThread(path, signal, priority));
+  await withDamageError(path, checkTrailerInThread(path, signal));
 }
 
 async function withDamageError<T>(path: string, reading: Promise<T>): Promise<T> {
@@ -119,7 +118,11 @@ async function openInput(
     await reader[Symbol.asyncDispose]();
   };
   try {
-    if (base.index > 0) snapshot = await openBase(path, hash);
+    if (base.index > 0)
+      snapshot = await withDamageError(
+        path,
+        hash === 'known' ? SnapshotFile.open(path, hash) : openIntactBase(dir, path),
+      );
     if (snapshot?.meta.hasHash === false) throw damaged(snapshot.path, 'the file is truncated');
     if (snapshot && snapshot.meta.revision !== base.revision)
       throw damaged(snapshot.path, `it holds revision ${snapshot.meta.revision}`);

@@ -41,9 +41,7 @@ export interface Timeline {
   marks(base: Base, untilMs: number): Promise<TimeMarks>;
   /** Reads the users and roles of a recorded base, without verifying the whole file. */
   authAt?(base: Base): Promise<AuthState>;
-  /** Checks a recorded base's checksum in another thread. Throws HISTORY_DAMAGED. */
-  checkBase?(base: Base, signal: AbortSignal): Promise<void>;
-  /** @param hash 'known' if the caller uses no result until `checkBase` has passed */
+  /** @param hash 'known' skips the base's checksum, which reads the whole file */
   open(base: Base, hash?: 'check' | 'known'): Promise<ReplayInput>;
 }
 

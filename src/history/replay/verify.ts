@@ -39,7 +39,7 @@ export async function findDamage(
   afterBatch?: () => Promise<void>,
 ): Promise<Damage | undefined> {
   try {
-    await checkBase(folder, base, signal, 'background');
+    await checkBase(folder, base, signal);
     await using input = await storedTimeline(folder).open(base, 'known');
     const lastIndex = Math.min(
       next?.index ?? input.lastIndex,

@@ -2,15 +2,14 @@ import { crc32 } from 'node:zlib';
 import { startTask } from '../../base/tasks.ts';
 import type { Direction } from '../../etcd/bbolt/database.ts';
 import type { Element } from '../../etcd/bbolt/database-writer.ts';
-import type { Page } from '../../etcd/bbolt/page.ts';
+import { type Page, sizeOf } from '../../etcd/bbolt/page.ts';
 import { readRow } from '../../storage/snapshot/rows.ts';
-import { BucketName, isTombstone, mainRevision } from '../../storage/snapshot/schema.ts';
+import { isTombstone, mainRevision } from '../../storage/snapshot/schema.ts';
 import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 
 /** Bounds memory. More changed keys are divided by their hash, and take several passes. */
 const KEYS_PER_PASS = 400_000;
 const HASHES = 2 ** 32;
-const BATCH_BYTES = 1024 * 1024;
 
 /** A row is current unless its key has a later row. A tombstone never is. */
 const RowState = { Current: 0, Past: 1, Compacted: 2 } as const;
@@ -38,7 +37,8 @@ interface Row extends Element {
 
 /**
  * Yields the rows that etcd keeps after a compaction (mvcc keyIndex.compact): all after its
- * revision, and each key's last row up to it, unless that is a tombstone from before it.
+ * revision, and each key's last row up to it, unless that is a tombstone from before it. A batch is
+ * valid until the next is requested.
  */
 export async function* compactedRows(options: CompactionOptions): AsyncGenerator<Element[]> {
   const states = new RowStates(options);
@@ -138,7 +138,7 @@ class RowStates {
   }
 }
 
-/** Yields the validated rows up to `lastRevision`, in batches. */
+/** Yields the validated rows up to `lastRevision`. A batch's bytes are valid until the next is requested. */
 async function* readRows(
   { files, lastRevision, signal }: CompactionOptions,
   direction: Direction,
@@ -147,23 +147,20 @@ async function* readRows(
   const total = files.reduce((sum, { meta }) => sum + meta.bytes, 0);
   using task = startTask(step, 'bytes', total);
   const isAscending = direction === 'ascending';
-  let batch: Row[] = [];
-  let bytes = 0;
   for (const file of isAscending ? files : files.toReversed()) {
-    for await (const leaf of file.leaves(BucketName.Key, direction)) {
-      for (let i = 0; i < leaf.count; i += 1) {
-        const row = rowAt(file, leaf, isAscending ? i : leaf.count - 1 - i);
-        if (row.revision <= lastRevision) batch.push(row);
-      }
-      bytes += leaf.bytes.length;
-      if (bytes < BATCH_BYTES) continue;
+    for await (const leaves of file.scanKeys({ direction, memory: 'reused' })) {
       signal.throwIfAborted();
-      task.advance(bytes);
+      const batch: Row[] = [];
+      for (const leaf of leaves) {
+        for (let i = 0; i < leaf.count; i += 1) {
+          const row = rowAt(file, leaf, isAscending ? i : leaf.count - 1 - i);
+          if (row.revision <= lastRevision) batch.push(row);
+        }
+      }
+      task.advance(sizeOf(leaves));
       yield batch;
-      [batch, bytes] = [[], 0];
     }
   }
-  yield batch;
 }
 
 function rowAt({ path }: SnapshotFile, leaf: Page, index: number): Row {

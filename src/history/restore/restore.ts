@@ -10,7 +10,7 @@ import { appendTrailer } from '../../storage/snapshot/trailer.ts';
 import type { State } from '../../storage/state/state.ts';
 import { carriedRow, type Uncertainty } from '../replay/carried.ts';
 import { Replay } from '../replay/replay.ts';
-import { type Located, locate, outOfRange, type Position, type Target } from '../replay/target.ts';
+import { locate, outOfRange, type Position, type Target } from '../replay/target.ts';
 import type { Timeline } from '../replay/timeline.ts';
 import type { Workspace } from '../replay/workspace.ts';
 import type { TimeMark } from '../store/time-marks.ts';
@@ -60,27 +60,11 @@ export interface Restored {
  */
 export async function restore(
   timelines: readonly Timeline[],
-  options: RestoreOptions,
+  { target, out, workspace, isBase = false, members }: RestoreOptions,
 ): Promise<Restored> {
-  const { signal } = options.workspace;
-  const located = await locate(timelines, options.target);
-  const baseCheck = located.timeline.checkBase?.(located.base, signal);
-  const writing = writeSnapshot(timelines, located, options, baseCheck);
-  const [checked] = await Promise.allSettled([baseCheck, writing]);
-  if (checked.status === 'fulfilled') return await writing;
-  // A damaged base can make the replay fail in any way, so its own error comes first.
-  throw signal.aborted ? signal.reason : checked.reason;
-}
-
-/** @param baseCheck must pass before the file appears */
-async function writeSnapshot(
-  timelines: readonly Timeline[],
-  { timeline, base, position }: Located,
-  { out, workspace, isBase = false, members }: RestoreOptions,
-  baseCheck: Promise<void> | undefined,
-): Promise<Restored> {
+  const { timeline, base, position } = await locate(timelines, target);
   const interest = { lastIndex: lastIndexFor(position, timeline) };
-  await using replay = await Replay.open(timeline, base, workspace, interest, baseCheck && 'known');
+  await using replay = await Replay.open(timeline, base, workspace, interest);
   const { state, input } = replay;
   // The service retries a failed base, which must not fill the disk each time.
   if (isBase) await workspace.requireSpace(input.snapshot?.meta.bytes ?? 0, dirname(out));
@@ -115,17 +99,14 @@ async function writeSnapshot(
   const bytes = await writeNewFile(
     out,
     async (handle, path) => {
-      const database = new DatabaseWriter(handle);
+      const database = new DatabaseWriter(handle, { durability: 'durable' });
       await database.bucket(BucketName.Key, whileSpaceLasts(rows, workspace, dirname(out)));
       await database.bucket(BucketName.Lease, [leaseRows(ttls)]);
       await database.bucket(BucketName.Meta, [metaRows(state), carried]);
-      const databaseBytes = await finishDatabase(database, auth);
-      // The disk writes while the file is hashed, which leaves little for the final fsync.
-      await Promise.all([appendTrailer(path, handle, databaseBytes), handle.datasync()]);
+      await appendTrailer(path, handle, await finishDatabase(database, auth));
       return (await handle.stat()).size;
     },
     async ({ written, publish }) => {
-      await baseCheck;
       await publish();
       return written;
     },

@@ -1,7 +1,7 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyRecord } from '../../base/model/changes.ts';
 import { required } from '../../base/util/required.ts';
-import { copyOf } from '../replay/past-revisions.ts';
+import { copyOf } from '../../storage/snapshot/rows.ts';
 import type { Timeline } from '../replay/timeline.ts';
 import type { Interval, KeyTest } from '../selection.ts';
 

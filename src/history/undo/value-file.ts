@@ -2,7 +2,7 @@ import { readSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { SyncerError } from '../../base/errors/errors.ts';
-import { WriteBehind } from '../../storage/snapshot/write-behind.ts';
+import { WriteBehind } from '../../base/util/write-behind.ts';
 import type { Workspace } from '../replay/workspace.ts';
 
 export interface ValueLocation {
@@ -20,7 +20,7 @@ export class ValueFile implements AsyncDisposable {
   private constructor(workspace: Workspace, file: FileHandle) {
     this.#workspace = workspace;
     this.#file = file;
-    this.#writer = new WriteBehind(file);
+    this.#writer = new WriteBehind(file, 'temporary');
   }
 
   static async create(workspace: Workspace): Promise<ValueFile> {

@@ -62,7 +62,7 @@ export async function writeStandbyDatabase(
   if (!isPatch) await requireFreeSpace(dirname(path), snapshot.meta.bytes);
   await using handle = await open(path, 'w', 0o600);
   const kept = isPatch ? { name: BucketName.Key, tree } : undefined;
-  const database = new DatabaseWriter(handle, kept);
+  const database = new DatabaseWriter(handle, { kept });
   const { removed = [] } = identity;
   const changed = new Map<ByteString, readonly Element[]>([
     [BucketName.Members, memberElements(identity.members)],

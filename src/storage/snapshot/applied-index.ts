@@ -1,9 +1,9 @@
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
-import { BlockFile } from '../../etcd/bbolt/block-file.ts';
 import { Database } from '../../etcd/bbolt/database.ts';
 import { readFailed } from '../../etcd/bbolt/errors.ts';
 import { type Commit, readerOf, readMeta } from '../../etcd/bbolt/meta.ts';
+import { PageReader } from '../../etcd/bbolt/page-reader.ts';
 import { readSmallBuckets } from './small-buckets.ts';
 import { hasTrailer, TRAILER_BYTES } from './trailer.ts';
 
@@ -18,7 +18,7 @@ export async function readAppliedIndex(path: string, commit: Commit): Promise<nu
     const { size } = await handle.stat();
     const bytes = hasTrailer(size) ? size - TRAILER_BYTES : size;
     const meta = await readMeta(path, bytes, readerOf(handle), commit);
-    const database = new Database(new BlockFile(path, handle, bytes), meta);
+    const database = new Database(new PageReader(path, handle, meta));
     const seen = database.pageSet();
     return (await readSmallBuckets(database, await database.buckets(seen), seen)).index;
   } catch (error) {

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { FileHandle } from 'node:fs/promises';
+import { WriteBehind } from '../../base/util/write-behind.ts';
 import { requireCreatable, writeNewFile } from './new-file.ts';
 import { SnapshotFile } from './snapshot-file.ts';
 
@@ -21,9 +22,11 @@ export async function exportSnapshot(source: string, target: string): Promise<vo
 
 async function copy(file: SnapshotFile, handle: FileHandle): Promise<void> {
   const hash = createHash('sha256');
+  const output = new WriteBehind(handle);
   for await (const chunk of file.chunks()) {
     hash.update(chunk);
-    await handle.writeFile(chunk);
+    await output.write(chunk);
   }
-  await handle.writeFile(hash.digest());
+  await output.write(hash.digest());
+  await output.end();
 }

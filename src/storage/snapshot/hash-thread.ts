@@ -1,7 +1,7 @@
 import { on } from 'node:events';
 import type { FileHandle } from 'node:fs/promises';
 import { Worker } from 'node:worker_threads';
-import { startBackgroundTask, startTask } from '../../base/tasks.ts';
+import { startBackgroundTask } from '../../base/tasks.ts';
 
 /** Sends the number of bytes hashed so far, and finally the digest. */
 const PROGRAM = `
@@ -25,10 +25,9 @@ export async function hashInThread(
   { fd }: FileHandle,
   bytes: number,
   signal: AbortSignal,
-  priority?: 'background',
 ): Promise<Buffer> {
   signal.throwIfAborted();
-  using task = (priority ? startBackgroundTask : startTask)('hashing a snapshot', 'bytes');
+  using task = startBackgroundTask('hashing a snapshot', 'bytes');
   const worker = new Worker(PROGRAM, { eval: true, execArgv: [], workerData: { fd, bytes } });
   try {
     for await (const [message] of on(worker, 'message', { signal, close: ['exit'] })) {

@@ -11,27 +11,39 @@ export interface SnapshotRow {
   readonly key: ByteString;
   /** The main revision. */
   readonly revision: number;
-  /**
-   * undefined for a tombstone. The value is a view into the file's blocks, so copy it to keep it
-   * longer.
-   */
+  /** undefined for a tombstone. See `copyOf`. */
   readonly record: KeyRecord | undefined;
 }
 
+/** @param lease 0n if the row has none */
+export type RowFilter = (key: ByteString, lease: bigint, revision: number) => boolean;
+
 /**
- * Decodes a row. Returns undefined for the empty row that `snapshot restore --bump-revision` adds
- * to raise the revision (etcdutl unsafeBumpBucketsRevision). Throws SNAPSHOT_DAMAGED.
+ * Decodes a row. Returns undefined if the filter rejects it, and for the empty row that `snapshot
+ * restore --bump-revision` adds to raise the revision (etcdutl unsafeBumpBucketsRevision). Throws
+ * SNAPSHOT_DAMAGED.
  */
-export function decodeRow(file: string, leaf: Page, index: number): SnapshotRow | undefined {
+export function decodeRow(
+  file: string,
+  leaf: Page,
+  index: number,
+  filter?: RowFilter,
+): SnapshotRow | undefined {
   const row = readRow(file, leaf, index);
   if (row === undefined) return undefined;
   const { bytes } = leaf;
   const { keyStart, keyEnd, createRevision, modRevision, version, lease } = row;
   const key = bytes.toString('latin1', keyStart, keyEnd) as ByteString;
   const revision = mainRevision(bytes, leaf.keyStart(index), leaf.keySize(index));
+  if (filter?.(key, lease, revision) === false) return undefined;
   if (isTombstone(leaf.keySize(index))) return { key, revision, record: undefined };
   const value = bytes.subarray(row.valueStart, row.valueEnd);
   return { key, revision, record: { createRevision, modRevision, version, lease, value } };
+}
+
+/** A row's value is a view, which keeps many pages of the file in memory. */
+export function copyOf({ key, revision, record }: SnapshotRow): SnapshotRow {
+  return { key, revision, record: record && { ...record, value: Buffer.from(record.value) } };
 }
 
 /** Validates a row like `decodeRow`, but returns only its kind. */

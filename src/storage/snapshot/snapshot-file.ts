@@ -4,15 +4,28 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { Alarm, AuthState, LeaseRecord, MembershipState } from '../../base/model/changes.ts';
 import { startTask } from '../../base/tasks.ts';
-import { BlockFile } from '../../etcd/bbolt/block-file.ts';
-import { type Bucket, Database, type Direction } from '../../etcd/bbolt/database.ts';
+import {
+  type Bucket,
+  Database,
+  type Direction,
+  type ScanOptions,
+} from '../../etcd/bbolt/database.ts';
 import { notBbolt, readFailed, snapshotDamaged } from '../../etcd/bbolt/errors.ts';
 import { type Commit, readerOf, readMeta, readVersion, versionOf } from '../../etcd/bbolt/meta.ts';
-import type { Page } from '../../etcd/bbolt/page.ts';
+import { type Page, sizeOf } from '../../etcd/bbolt/page.ts';
+import { PageReader } from '../../etcd/bbolt/page-reader.ts';
 import type { PageSet } from '../../etcd/bbolt/page-set.ts';
 import { TreePages } from '../../etcd/bbolt/tree-pages.ts';
 import type { RowLocation } from './location-sort.ts';
-import { checkRow, decodeLeaseRow, decodeRow, readRow, type SnapshotRow } from './rows.ts';
+import {
+  checkRow,
+  copyOf,
+  decodeLeaseRow,
+  decodeRow,
+  type RowFilter,
+  readRow,
+  type SnapshotRow,
+} from './rows.ts';
 import { BucketName, isTombstone, mainRevision } from './schema.ts';
 import { readSmallBuckets, type SmallBuckets } from './small-buckets.ts';
 import type { RowFile } from './sorted-rows.ts';
@@ -149,7 +162,7 @@ export class SnapshotFile implements KeySnapshot, RowFile {
     const meta = await readMeta(path, bytes, readerOf(handle), commit);
     const version = commit === 'last' ? versionOf(meta) : await readVersion(path, readerOf(handle));
     if (hasHash && hash === 'check') await checkTrailer(path, handle, bytes);
-    const database = new Database(new BlockFile(path, handle, bytes), meta);
+    const database = new Database(new PageReader(path, handle, meta));
     const seen = database.pageSet();
     const buckets = await database.buckets(seen);
     for (const name of Object.values(BucketName)) {
@@ -188,52 +201,54 @@ export class SnapshotFile implements KeySnapshot, RowFile {
    * row for each key is the current one.
    *
    * @param step lists the pass as a task, for a caller that does not count the rows itself
+   * @param filter makes the pass several times faster if it selects few rows. Batches may be empty.
    */
   async *rows(
     direction: Direction = 'ascending',
     step?: string,
+    filter?: RowFilter,
   ): AsyncGenerator<readonly SnapshotRow[]> {
     using task = step === undefined ? undefined : startTask(step, 'bytes', this.meta.bytes);
     let batch: SnapshotRow[] = [];
     let bytes = 0;
-    for await (const leaf of this.leaves(BucketName.Key, direction)) {
-      task?.advance(leaf.bytes.length);
-      for (let i = 0; i < leaf.count; i += 1) {
-        const index = direction === 'ascending' ? i : leaf.count - 1 - i;
-        const row = decodeRow(this.path, leaf, index);
-        if (row === undefined) continue;
-        bytes += row.key.length + (row.record?.value.length ?? 0);
-        batch.push(row);
+    for await (const leaves of this.scanKeys({ direction, memory: filter ? 'reused' : 'new' })) {
+      task?.advance(sizeOf(leaves));
+      for (const leaf of leaves) {
+        for (let i = 0; i < leaf.count; i += 1) {
+          const index = direction === 'ascending' ? i : leaf.count - 1 - i;
+          const row = decodeRow(this.path, leaf, index, filter);
+          if (row === undefined) continue;
+          bytes += row.key.length + (row.record?.value.length ?? 0);
+          batch.push(filter ? copyOf(row) : row);
+        }
+        // A caller checks for cancellation between batches, however few rows its filter selects.
+        const isDue = filter !== undefined && leaf === leaves.at(-1);
+        if (batch.length < BATCH_ROWS && bytes < BATCH_BYTES && !isDue) continue;
+        yield batch;
+        batch = [];
+        bytes = 0;
       }
-      if (batch.length < BATCH_ROWS && bytes < BATCH_BYTES) continue;
-      yield batch;
-      batch = [];
-      bytes = 0;
     }
     if (batch.length > 0) yield batch;
     await this.#checkUnchanged();
   }
 
   async *locations(): AsyncGenerator<readonly RowLocation[]> {
-    const { inlineOffset } = this.#buckets.get(BucketName.Key) ?? {};
-    let batch: RowLocation[] = [];
-    let bytes = 0;
-    for await (const leaf of this.leaves(BucketName.Key)) {
-      const start = inlineOffset ?? leaf.id * this.meta.pageSize;
-      for (let i = 0; i < leaf.count; i += 1) {
-        const row = readRow(this.path, leaf, i);
-        if (row === undefined) continue;
-        const key = leaf.bytes.toString('latin1', row.keyStart, row.keyEnd) as ByteString;
-        const size = isTombstone(leaf.keySize(i)) ? 0 : leaf.valueSize(i);
-        batch.push({ key, offset: start + leaf.keyStart(i) + leaf.keySize(i), size });
+    const { inlineOffset } = this.#keyBucket;
+    for await (const leaves of this.scanKeys({ memory: 'reused' })) {
+      const batch: RowLocation[] = [];
+      for (const leaf of leaves) {
+        const start = inlineOffset ?? leaf.id * this.meta.pageSize;
+        for (let i = 0; i < leaf.count; i += 1) {
+          const row = readRow(this.path, leaf, i);
+          if (row === undefined) continue;
+          const key = leaf.bytes.toString('latin1', row.keyStart, row.keyEnd) as ByteString;
+          const size = isTombstone(leaf.keySize(i)) ? 0 : leaf.valueSize(i);
+          batch.push({ key, offset: start + leaf.keyStart(i) + leaf.keySize(i), size });
+        }
       }
-      bytes += leaf.bytes.length;
-      if (bytes < BATCH_BYTES) continue;
       yield batch;
-      batch = [];
-      bytes = 0;
     }
-    yield batch;
     await this.#checkUnchanged();
   }
 
@@ -295,6 +310,11 @@ export class SnapshotFile implements KeySnapshot, RowFile {
     yield* this.#database.leaves(bucket, this.#database.pageSet(), direction);
   }
 
+  /** Yields the leaf pages of the `key` bucket in batches. */
+  scanKeys(options: ScanOptions): AsyncGenerator<readonly Page[]> {
+    return this.#database.scan(this.#keyBucket, this.#database.pageSet(), options);
+  }
+
   /**
    * Yields the bytes of the database in order. Each chunk is valid only until the next is
    * requested.
@@ -312,6 +332,10 @@ export class SnapshotFile implements KeySnapshot, RowFile {
     await this.close();
   }
 
+  get #keyBucket(): Bucket {
+    return this.#buckets.get(BucketName.Key) as Bucket;
+  }
+
   async #checkFreelist(seen: PageSet): Promise<void> {
     try {
       await this.#database.checkFreelist(seen);
@@ -325,11 +349,11 @@ export class SnapshotFile implements KeySnapshot, RowFile {
 
   async #visitKeys(seen: PageSet, visit: (leaf: Page) => void): Promise<TreePages> {
     const tree = new TreePages(this.#database.meta);
-    const bucket = this.#buckets.get(BucketName.Key) as Bucket;
     using task = startTask('verifying a snapshot', 'bytes', this.meta.bytes);
-    for await (const leaf of this.#database.leaves(bucket, seen, 'ascending', tree)) {
-      visit(leaf);
-      task.advance(leaf.bytes.length);
+    const scan = this.#database.scan(this.#keyBucket, seen, { tree, memory: 'reused' });
+    for await (const leaves of scan) {
+      for (const leaf of leaves) visit(leaf);
+      task.advance(sizeOf(leaves));
     }
     return tree;
   }

@@ -4,13 +4,13 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { startTask } from '../../base/tasks.ts';
 import { writeAll } from '../../base/util/files.ts';
 import { readFailed, snapshotDamaged } from '../../etcd/bbolt/errors.ts';
+import { readRange } from '../../etcd/bbolt/page-reader.ts';
 import { hashInThread } from './hash-thread.ts';
 
 /**
  * The size of the SHA-256 that `etcdctl snapshot save` and the snapshot API append to a database.
  */
 export const TRAILER_BYTES = 32;
-const CHUNK_BYTES = 1024 * 1024;
 
 /**
  * Returns true if a file of this size ends in a hash. The size of a bbolt file is a multiple of 512
@@ -20,10 +20,7 @@ export function hasTrailer(bytes: number): boolean {
   return bytes % 512 === TRAILER_BYTES;
 }
 
-/**
- * Yields the first `bytes` bytes of a file in chunks, reusing one buffer. Throws SNAPSHOT_READ or
- * SNAPSHOT_DAMAGED.
- */
+/** Like `readRange` from the start of the file, and lists the pass as a task. */
 export async function* chunksOf(
   path: string,
   handle: FileHandle,
@@ -31,20 +28,9 @@ export async function* chunksOf(
   step: string,
 ): AsyncGenerator<Buffer> {
   using task = startTask(step, 'bytes', bytes);
-  const buffer = Buffer.allocUnsafe(CHUNK_BYTES);
-  for (let at = 0; at < bytes;) {
-    const length = Math.min(CHUNK_BYTES, bytes - at);
-    let bytesRead: number;
-    try {
-      ({ bytesRead } = await handle.read(buffer, 0, length, at));
-    } catch (error) {
-      throw readFailed(path, error);
-    }
-    if (bytesRead === 0)
-      throw snapshotDamaged(path, undefined, `unexpected end of file at byte ${at}`);
-    yield buffer.subarray(0, bytesRead);
-    at += bytesRead;
-    task.report(at);
+  for await (const chunk of readRange(path, handle, 0, bytes)) {
+    yield chunk;
+    task.advance(chunk.length);
   }
 }
 
@@ -54,17 +40,13 @@ export async function checkTrailer(path: string, handle: FileHandle, bytes: numb
 }
 
 /** Like `checkTrailer`, but leaves this thread free for other work. A file without a hash passes. */
-export async function checkTrailerInThread(
-  path: string,
-  signal: AbortSignal,
-  priority?: 'background',
-): Promise<void> {
+export async function checkTrailerInThread(path: string, signal: AbortSignal): Promise<void> {
   try {
     await using handle = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
     const { size } = await handle.stat();
     if (!hasTrailer(size)) return;
     const bytes = size - TRAILER_BYTES;
-    await compareTrailer(path, handle, bytes, await hashInThread(handle, bytes, signal, priority));
+    await compareTrailer(path, handle, bytes, await hashInThread(handle, bytes, signal));
   } catch (error) {
     throw readFailed(path, error);
   }

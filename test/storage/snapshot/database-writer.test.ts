@@ -4,10 +4,10 @@ import { open } from 'node:fs/promises';
 import * as fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
-import { BlockFile } from '../../../src/etcd/bbolt/block-file.ts';
 import { Database } from '../../../src/etcd/bbolt/database.ts';
 import { DatabaseWriter, elementOf } from '../../../src/etcd/bbolt/database-writer.ts';
 import { readMeta } from '../../../src/etcd/bbolt/meta.ts';
+import { PageReader } from '../../../src/etcd/bbolt/page-reader.ts';
 import { Folder } from './file.ts';
 
 type Buckets = Readonly<Record<string, readonly (readonly [string, string])[]>>;
@@ -34,7 +34,7 @@ async function roundTrip(buckets: Buckets, batchSize = 1_000) {
     await handle.read(buffer, 0, length, start);
     return buffer;
   });
-  const database = new Database(new BlockFile(path, handle, bytes), meta);
+  const database = new Database(new PageReader(path, handle, meta));
   const seen = database.pageSet();
   const found: Record<string, [string, string][]> = {};
   const shapes: Record<string, { leaves: number }> = {};

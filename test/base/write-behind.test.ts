@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { type FileHandle, open, readFile } from 'node:fs/promises';
 import { expect, test, vi } from 'vitest';
-import { WriteBehind } from '../../../src/storage/snapshot/write-behind.ts';
-import { seededRandom } from '../../kit/load.ts';
-import { Folder } from './file.ts';
+import { WriteBehind } from '../../src/base/util/write-behind.ts';
+import { seededRandom } from '../kit/load.ts';
+import { Folder } from '../storage/snapshot/file.ts';
 
 const MIB = 1024 * 1024;
 

@@ -1,16 +1,20 @@
 import type { FileHandle } from 'node:fs/promises';
-import { writeAll } from '../../base/util/files.ts';
+import { writeAll } from './files.ts';
 
 const BUFFER_BYTES = 1024 * 1024;
 /** Writeback is started after this many bytes, which leaves little for the final fsync. */
 const SYNC_BYTES = 64 * 1024 * 1024;
 
+/** A temporary file is never synced. */
+export type Durability = 'durable' | 'temporary';
+
 /**
- * Fills an empty file from small chunks, so that the network and the disk work at the same time.
+ * Fills an empty file from small chunks, so that their producer and the disk work at the same time.
  * One buffer is written while the other fills. A failure is thrown by a later call.
  */
 export class WriteBehind {
   readonly #file: FileHandle;
+  readonly #isDurable: boolean;
   #buffer = Buffer.allocUnsafeSlow(BUFFER_BYTES);
   #spare = Buffer.allocUnsafeSlow(BUFFER_BYTES);
   #used = 0;
@@ -18,8 +22,9 @@ export class WriteBehind {
   #writing = Promise.resolve();
   #syncing = Promise.resolve();
 
-  constructor(file: FileHandle) {
+  constructor(file: FileHandle, durability: Durability = 'durable') {
     this.#file = file;
+    this.#isDurable = durability === 'durable';
   }
 
   /** Calls must not overlap. */
@@ -33,12 +38,12 @@ export class WriteBehind {
     }
   }
 
-  /** Writes the rest, and makes the file durable. */
+  /** Writes the rest, and syncs a durable file. */
   async end(): Promise<void> {
     if (this.#used > 0) await this.#startWrite();
     // Linux reports a failed writeback only once, so an earlier sync's result counts too.
     await Promise.all([this.#writing, this.#syncing]);
-    await this.#file.sync();
+    if (this.#isDurable) await this.#file.sync();
   }
 
   async #startWrite(): Promise<void> {
@@ -49,7 +54,7 @@ export class WriteBehind {
     this.#used = 0;
     this.#offset += bytes.length;
     // The transfer does not wait for this, because the sender's database grows while it lasts.
-    if (this.#offset % SYNC_BYTES === 0)
+    if (this.#isDurable && this.#offset % SYNC_BYTES === 0)
       this.#syncing = awaitedLater(this.#syncing.then(() => this.#file.datasync()));
   }
 }
