@@ -15,10 +15,19 @@ export class ProcessGone extends Error {}
 
 /** CPU seconds used by all threads of a process. Throws ProcessGone if it has exited. */
 export function cpuSeconds(pid: number): number {
+  return userAndSystemSeconds(pid, 11);
+}
+
+/** CPU seconds used by the children of this process that have exited. */
+export function exitedChildrenCpuSeconds(): number {
+  return userAndSystemSeconds(process.pid, 13);
+}
+
+function userAndSystemSeconds(pid: number, userField: number): number {
   const stat = readProcFile(pid, 'stat');
   // The command name is in parentheses and may contain spaces.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND;
+  return (Number(fields[userField]) + Number(fields[userField + 1])) / TICKS_PER_SECOND;
 }
 
 /** Peak resident memory of a process, in bytes. Throws ProcessGone if it has exited. */

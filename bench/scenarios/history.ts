@@ -7,6 +7,7 @@ import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { Program } from '../../test/kit/program.ts';
 import { startSource } from '../clusters.ts';
 import { type Contender, MIRROR_MODE, REPLICA_MODE } from '../contenders.ts';
+import { HOUR_MS, measureLastHour } from '../last-hour.ts';
 import { nowMs, sampleUntilExit } from '../measure.ts';
 import { measureCatchUp } from '../measure-catch-up.ts';
 import { benchKey, benchValue, forEachNumber, RawClient } from '../raw-client.ts';
@@ -24,8 +25,8 @@ const STEADY_KEYS = 300;
 
 export const history: Scenario = {
   name: 'history',
-  what: 'The cost of --history-retention in a catch-up on single 128 B puts, a restore over such a backlog, and the disk use over ten retention periods.',
-  compared: ['rate_per_s', 'entry_us', 'restore_entry_us'],
+  what: 'The cost of --history-retention in a catch-up on single 128 B puts, a restore over such a backlog, the disk use over ten retention periods, and `history` for the last hour of a long retention.',
+  compared: ['rate_per_s', 'entry_us', 'restore_entry_us', 'whole_s', 'syncer_cpu_s'],
   run,
 };
 
@@ -48,6 +49,19 @@ async function run(options: ScenarioOptions): Promise<void> {
       measure: each => measureRestore(each, scaled(each, 1_000_000)),
     },
     { name: 'disk use', measure: measureDiskUse },
+    ...(['local', 'archive'] as const).flatMap((input): Variant[] => [
+      {
+        name: `last hour, ${input}, 1 h`,
+        isSyncer: true,
+        measure: each => measureLastHour(each, input, HOUR_MS),
+      },
+      {
+        name: `last hour, ${input}, 30 d`,
+        isSyncer: true,
+        baselines: [`last hour, ${input}, 1 h`],
+        measure: each => measureLastHour(each, input, 30 * 24 * HOUR_MS),
+      },
+    ]),
   ]);
 }
 

@@ -7,7 +7,8 @@ import { Service, type Setup } from '../life/service.ts';
 import { measureStep } from '../life/step-meter.ts';
 import { type Life, STEPS } from '../life/steps.ts';
 import { finite } from '../report.ts';
-import { type RecordStep, rounds, scaled } from '../rounds.ts';
+import { type RecordStep, rounds, scaled, type Variant } from '../rounds.ts';
+import { measureStatusOfHost } from '../status-of-host.ts';
 import type { Figures, Scenario, ScenarioOptions } from '../types.ts';
 
 const KEYS = 500_000;
@@ -26,14 +27,16 @@ export const life: Scenario = {
   what: 'Every operation in turn, on a database of 1 GB times --scale, under writes and compactions.',
   compared: ['whole_s', 'syncer_cpu_s'],
   run: options =>
-    rounds(
-      options,
-      Object.entries(SETUPS).map(([name, setup]) => ({
-        name,
-        isSyncer: true,
-        measure: (each, recordStep) => walk(each, setup, recordStep),
-      })),
-    ),
+    rounds(options, [
+      ...Object.entries(SETUPS).map(
+        ([name, setup]): Variant => ({
+          name,
+          isSyncer: true,
+          measure: (each, recordStep) => walk(each, setup, recordStep),
+        }),
+      ),
+      { name: 'status', isSyncer: true, measure: measureStatusOfHost },
+    ]),
 };
 
 /** Records each step, and returns the peaks of all. */
