@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { toSyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyRecord, StateReader } from '../../base/model/changes.ts';
@@ -98,7 +98,7 @@ export function objectFieldsOf(
 }
 
 export function digestOf(value: Uint8Array): number {
-  return createHash('sha256').update(value).digest().readUIntBE(0, 6);
+  return hash('sha256', value, 'buffer').readUIntBE(0, 6);
 }
 
 /** The keys that the selected writes have changed, according to the history. */

@@ -45,16 +45,26 @@ export interface Primary {
 
 type OnVersion = (key: ByteString, version: Version | undefined) => void;
 
+export interface KeyReader {
+  readonly client: Pick<EtcdClient, 'readRanges'>;
+  readonly signal: AbortSignal;
+}
+
+/** @param revision 0 for the current one */
 export async function readVersions(
-  { client, signal }: Primary,
+  { client, signal }: KeyReader,
   keys: readonly ByteString[],
   visit: OnVersion,
+  revision = 0,
 ): Promise<void> {
   using task = startTask("reading the primary's keys", 'keys', keys.length);
   const read = async (batch: readonly ByteString[]): Promise<void> => {
     signal.throwIfAborted();
     try {
-      const ranges = batch.map(key => ({ key: fromByteString(key) }));
+      const ranges = batch.map(key => ({
+        key: fromByteString(key),
+        ...(revision > 0 && { revision }),
+      }));
       const { responses } = await client.readRanges(ranges);
       if (responses.length !== batch.length) throw new Error('not every read was answered');
       for (const [i, key] of batch.entries()) {

@@ -3,6 +3,7 @@ import { keyFields } from '../../base/model/bytes.ts';
 import type { WrittenByBoth } from '../../status/switchover-status.ts';
 import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { DELETIONS_FILE, readDeletionLog } from '../deletions/deletion-log.ts';
+import { readProvenRewrites } from '../watchers/rewrites.ts';
 import type { Save } from './folder.ts';
 import { addLaterWrites, addLoggedDeletions } from './later-writes.ts';
 import type { Primary } from './primary.ts';
@@ -29,11 +30,11 @@ export async function findWrittenByBoth(
   const { earliest_fork: earliest = 0, latest_fork: latest = Number.POSITIVE_INFINITY } =
     save.evidence ?? {};
   const lost = await readListedKeys(save, primary);
+  const proven = await readProvenRewrites(save.folder, earliest);
+  const mayBeWritten = ({ live }: SavedKey): boolean =>
+    live === undefined || (live.modRevision > earliest && !proven.has(live.modRevision));
   const keys = new Map(
-    [...lost.keys].filter(
-      ([, { hasClientWrite, live }]) =>
-        hasClientWrite && (live === undefined || live.modRevision > earliest),
-    ),
+    lost.keys.entries().filter(([, each]) => each.hasClientWrite && mayBeWritten(each)),
   );
   if (keys.size > 0) await addKeysAtFork(keys, snapshot, save.common_revision, primary);
   const log = await readDeletionLog(join(save.folder, DELETIONS_FILE));

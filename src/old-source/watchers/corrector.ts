@@ -7,25 +7,24 @@ import {
   toByteString,
   utf8ToByteString,
 } from '../../base/model/bytes.ts';
-import { inParallel } from '../../base/util/in-parallel.ts';
 import { repeat } from '../../base/util/pause.ts';
 import { requirePermit } from '../../clusters/overwrite/gate.ts';
 import { decodePrimaryRecord, primaryKey } from '../../clusters/primary/record.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import type { OldSourceStatus } from '../../status/old-source-status.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
-import { toBigInt, toId, toNumber } from '../../etcd/client/int64.ts';
-import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
+import { toId, toNumber } from '../../etcd/client/int64.ts';
+import type { OldSourceStatus } from '../../status/old-source-status.ts';
+import { readVersions } from '../conflicts/primary.ts';
+import { isSame, type Version } from '../conflicts/verdict.ts';
 import type { Journal } from '../journal.ts';
 import type { PromotedCluster } from '../promoted-writes.ts';
-import { Budget, type MemberSize, type RewriteOptions, rewriteKey } from './rewrite-key.ts';
+import { Budget, type MemberSize, type RewriteOptions, rewriteKeys } from './rewrite-key.ts';
 import { addRewrites, loadRewrites } from './rewrites.ts';
 
 const POLL_MS = 1_000;
 const BATCH_KEYS = 1_024;
-const IN_FLIGHT = 16;
 const LINE = z.object({ type: z.string(), key_base64: z.string() });
 
 /** What a mode knows about the watches at its promoted cluster. */
@@ -97,7 +96,9 @@ export class WatcherCorrector implements Disposable {
       if (this.#state === 'needless') return;
       this.#budget ??= new Budget(await watches.readSizes(client));
       const { writer, guard } = await this.#askGate(client);
-      const options = { client, writer, guard, upTo: openRevision, budget: this.#budget };
+      // A batch is finished even after a stop, so that its rewrites are listed.
+      const { signal } = new AbortController();
+      const options = { client, writer, guard, upTo: openRevision, budget: this.#budget, signal };
       for await (const batch of this.#batches(journal)) {
         if (!(this.#isDue(journal) && (await this.#correct(batch, options)))) return;
         this.#done = batch.end;
@@ -149,41 +150,38 @@ export class WatcherCorrector implements Disposable {
   /** Returns false if the batch has to be repeated. */
   async #correct({ keys }: Batch, options: RewriteOptions): Promise<boolean> {
     const known = await loadRewrites(this.#context, options.upTo);
-    const [made, recognized]: [number[], number[]] = [[], []];
+    const made: number[] = [];
+    const unlisted = new Map<ByteString, Version>();
     let isDone = true;
-    await inParallel([...keys], IN_FLIGHT, async ([key, wasPut]) => {
-      const result = await rewriteKey(key, options);
+    for (const [key, result] of await rewriteKeys([...keys.keys()], options)) {
       if (result.kind === 'rewritten') made.push(result.revision);
       else if (result.kind === 'overtaken') isDone = false;
-      else if (result.kind !== 'newer') this.#hasLeftKeys ||= result.kind === 'withheld' || wasPut;
-      else if (await isRewrite(key, result.found, options))
-        recognized.push(toNumber(result.found.mod_revision));
-    });
-    const isNews = [...made, ...recognized].some(revision => !known.has(revision));
+      else if (result.kind !== 'newer')
+        this.#hasLeftKeys ||= result.kind === 'withheld' || keys.get(key) === true;
+      else if (!known.has(result.found.modRevision)) unlisted.set(key, result.found);
+    }
+    const recognized = await recognizeRewrites(unlisted, options);
     // A failback deletes this direction's files at once.
-    if (isNews && this.#promotion.isCurrent())
+    if (made.length + recognized.length > 0 && this.#promotion.isCurrent())
       await addRewrites(this.#context.config.dataDir.oldSource, options.upTo, made, recognized);
     return isDone;
   }
 }
 
-/** Recognizes the work of another instance, or of a process that died before it had listed it. */
-async function isRewrite(
-  key: ByteString,
-  found: pb.IKeyValue,
-  { client, upTo }: RewriteOptions,
-): Promise<boolean> {
-  try {
-    const [before] = (await client.range({ key: fromByteString(key), revision: upTo })).kvs;
-    return (
-      before !== undefined &&
-      toNumber(found.create_revision) === toNumber(before.create_revision) &&
-      toNumber(found.version) === toNumber(before.version) + 1 &&
-      toBigInt(found.lease) === toBigInt(before.lease) &&
-      Buffer.compare(found.value ?? EMPTY_BYTES, before.value ?? EMPTY_BYTES) === 0
-    );
-  } catch (error) {
-    if (isEtcdError(error, 'has been compacted')) return false;
-    throw error;
-  }
+/** Returns the revisions of another instance's work, or of a process that died before it had listed it. */
+async function recognizeRewrites(
+  keys: ReadonlyMap<ByteString, Version>,
+  options: RewriteOptions,
+): Promise<readonly number[]> {
+  const revisions: number[] = [];
+  const compare = (key: ByteString, before: Version | undefined): void => {
+    const found = keys.get(key);
+    if (found === undefined || found.createRevision !== before?.createRevision) return;
+    if (found.version === before.version + 1 && isSame(before, found))
+      revisions.push(found.modRevision);
+  };
+  await readVersions(options, [...keys.keys()], compare, options.upTo).catch((error: unknown) => {
+    if (!isEtcdError(error, 'has been compacted')) throw error;
+  });
+  return revisions;
 }

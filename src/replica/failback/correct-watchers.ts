@@ -3,24 +3,29 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { errorText } from '../../base/errors/errors.ts';
 import { type ByteString, toByteString, utf8ToByteString } from '../../base/model/bytes.ts';
-import { inParallel } from '../../base/util/in-parallel.ts';
 import type { KeyRewriteEvidence } from '../../clusters/overwrite/evidence.ts';
 import { requirePermit } from '../../clusters/overwrite/gate.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import type { SavedChanges } from '../../old-source/save.ts';
-import { Budget, type MemberSize, rewriteKey } from '../../old-source/watchers/rewrite-key.ts';
+import {
+  Budget,
+  type MemberSize,
+  type Rewrite,
+  rewriteKeys,
+} from '../../old-source/watchers/rewrite-key.ts';
 import { addRewrites, readProvenRewrites } from '../../old-source/watchers/rewrites.ts';
 import { skippingKey } from '../core/skip-revisions.ts';
 
 const BATCH_KEYS = 1_024;
-const IN_FLIGHT = 16;
 
 interface Correction {
   readonly promoted: EtcdClient;
   readonly evidence: KeyRewriteEvidence;
   readonly saved: SavedChanges;
+  /** Where the service lists its own rewrites, which continue during the failback. */
+  readonly journalFolder: string;
   /** Of the promoted cluster's members that respond. */
   readonly readSizes: () => Promise<readonly MemberSize[]>;
   readonly signal: AbortSignal;
@@ -49,31 +54,42 @@ export async function correctWatchers(
 
 async function rewriteChangedKeys(
   checkpointPrefix: string,
-  { promoted, evidence, saved, readSizes, signal }: Correction,
+  { promoted, evidence, saved, journalFolder, readSizes, signal }: Correction,
 ): Promise<boolean> {
   if (!(await endsInSkippedRevisions(promoted, checkpointPrefix, saved))) return false;
   const writer = requirePermit(evidence, 'FAILBACK_FAILED').writer(promoted);
   const budget = new Budget(await readSizes());
-  const options = { client: promoted, writer, upTo: saved.revision, budget };
   let isComplete = saved.compacted_revision === undefined;
   const fork = saved.evidence?.earliest_fork ?? 0;
   const earlier = await readProvenRewrites(saved.folder, fork);
+  const isUntouched = (revision: number): boolean => revision <= fork || earlier.has(revision);
+  const upTo = saved.revision;
+  const options = { client: promoted, writer, upTo, budget, classOf: isUntouched, signal };
   // `undo --saved` must not take these for clients' writes, unless they hide one.
-  const ofUntouched: number[] = [];
+  const ofUntouched = new Set<number>();
   await using _ = {
     [Symbol.asyncDispose]: async () => {
-      if (ofUntouched.length > 0) await addRewrites(saved.folder, fork, ofUntouched);
+      // The save has already warned if that list is unreadable.
+      const ofService = await readProvenRewrites(journalFolder, fork).catch(() => []);
+      const revisions = [...ofUntouched, ...ofService];
+      if (revisions.length > 0) await addRewrites(saved.folder, fork, revisions);
     },
   };
-  for await (const keys of changedKeys(saved)) {
-    await inParallel(keys, IN_FLIGHT, async key => {
-      signal.throwIfAborted();
-      if (key.startsWith(utf8ToByteString(checkpointPrefix))) return;
-      const result = await rewriteKey(key, options);
-      if (result.kind === 'withheld') isComplete = false;
-      if (result.kind === 'rewritten' && (result.previous <= fork || earlier.has(result.previous)))
-        ofUntouched.push(result.revision);
-    });
+  for await (let keys of changedKeys(saved, utf8ToByteString(checkpointPrefix))) {
+    for (let attempt = 1; keys.length > 0; attempt += 1) {
+      const results = new Map<ByteString, Rewrite>();
+      await rewriteKeys(keys, options, results).finally(() => {
+        for (const result of results.values()) {
+          if (result.kind === 'withheld') isComplete = false;
+          if (result.kind === 'rewritten' && isUntouched(result.previous))
+            ofUntouched.add(result.revision);
+        }
+      });
+      const overtaken = keys.filter(key => results.get(key)?.kind === 'overtaken');
+      // The key that has overtaken a transaction is `newer` or `absent` in the next attempt.
+      if (attempt > 1 && overtaken.length === keys.length) throw new Error('every rewrite failed');
+      keys = overtaken;
+    }
     if (budget.isExceeded) return false;
   }
   return isComplete;
@@ -96,11 +112,15 @@ export async function endsInSkippedRevisions(
   }
 }
 
-async function* changedKeys({ folder }: SavedChanges): AsyncGenerator<readonly ByteString[]> {
+async function* changedKeys(
+  { folder }: SavedChanges,
+  ownPrefix: ByteString,
+): AsyncGenerator<readonly ByteString[]> {
   await using input = createReadStream(join(folder, 'changes.jsonl'));
   const keys = new Set<ByteString>();
   for await (const line of createInterface({ input })) {
-    keys.add(toByteString(Buffer.from(JSON.parse(line).key_base64, 'base64')));
+    const key = toByteString(Buffer.from(JSON.parse(line).key_base64, 'base64'));
+    if (!key.startsWith(ownPrefix)) keys.add(key);
     if (keys.size < BATCH_KEYS) continue;
     yield [...keys];
     keys.clear();

@@ -78,7 +78,9 @@ export async function saveFencedSource(context: Context, options: SaveOptions): 
   const readSizes = () => sizesOf(context, cluster);
   const isPrimary = record?.primary === cluster.clusterId && !record.isAtStandby;
   const evidence = { kind: 'key-rewrite', clusterId: cluster.clusterId, isPrimary } as const;
-  const correcting = correctWatchers(context, { promoted, evidence, saved, readSizes, signal });
+  const journalFolder = config.dataDir.oldSource;
+  const correction = { promoted, evidence, saved, journalFolder, readSizes, signal };
+  const correcting = correctWatchers(context, correction);
   return (await orAborted(correcting, signal)) ? { ...saved, watches_continue: true } : saved;
 }
 
