@@ -16,13 +16,15 @@ const RENEW_MS = 120_000;
 export class Clients implements AsyncDisposable {
   #running = new AsyncDisposableStack();
   readonly #leases: number;
+  readonly #compacts: boolean;
   readonly #log: (text: string) => void;
   /** undefined while the clients are stopped. */
   #wroteAtMs: number | undefined;
   #longestPauseMs = 0;
 
-  constructor(leases: number, log: (text: string) => void) {
+  constructor(leases: number, compacts: boolean, log: (text: string) => void) {
     this.#leases = leases;
+    this.#compacts = compacts;
     this.#log = log;
   }
 
@@ -41,7 +43,7 @@ export class Clients implements AsyncDisposable {
     this.#repeat(COMPACT_MS, async () => {
       const previous = latest;
       latest = await client.revision();
-      if (previous !== undefined) await client.compact(previous);
+      if (this.#compacts && previous !== undefined) await client.compact(previous);
     });
     this.#repeat(RENEW_MS, () =>
       forEachNumber(1, this.#leases + 1, 8, id =>

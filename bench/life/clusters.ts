@@ -10,7 +10,7 @@ import { grantLeases } from '../leased-keys.ts';
 import { forEachNumber, PREFIX, RawClient } from '../raw-client.ts';
 import type { ScenarioOptions } from '../types.ts';
 
-const VALUE_BYTES = 1_800;
+export const VALUE_BYTES = 1_800;
 const KEYS_PER_TXN = 250;
 const REVISION = 300_000_000;
 /** Compresses to about half. */
@@ -24,9 +24,9 @@ export function keyAt(number: number): ByteString {
 
 let valueOffset = 0;
 
-export function nextValue(): Uint8Array {
+export function nextValue(bytes = VALUE_BYTES): Uint8Array {
   valueOffset = (valueOffset + VALUE_BYTES + 1) % (NOISE.length - VALUE_BYTES);
-  return NOISE.subarray(valueOffset, valueOffset + VALUE_BYTES);
+  return NOISE.subarray(valueOffset, valueOffset + bytes);
 }
 
 /** Fills a temporary member, and restores each member of the result from it at a high revision. */
@@ -34,11 +34,14 @@ export async function startAgedSource(
   { source: programs, members: size }: ScenarioOptions,
   keys: number,
   leases: number,
+  valueBytes = VALUE_BYTES,
 ): Promise<EtcdCluster> {
   const etcdutl = required(programs.etcdutl, `the etcdutl of etcd ${programs.version}`);
   const flags = [LARGE_QUOTA, '--unsafe-no-fsync', '--snapshot-count=100'];
   await using template = await EtcdCluster.start({ programs, flags });
-  await fill(template, keys, leases);
+  await putKeys(template, keys, valueBytes);
+  using client = new RawClient(template);
+  await grantLeases(client, leases);
   const filled = required(template.members[0], 'the temporary member');
   await filled.stop();
 
@@ -54,11 +57,15 @@ export async function startAgedSource(
   return await EtcdCluster.start({ programs, size, flags: [LARGE_QUOTA], prepare });
 }
 
-async function fill(cluster: EtcdCluster, keys: number, leases: number): Promise<void> {
+/** Writes the keys with the lowest numbers. */
+export async function putKeys(
+  cluster: EtcdCluster,
+  keys: number,
+  valueBytes: number,
+): Promise<void> {
   using client = new RawClient(cluster);
-  const put = (number: number) => ({ key: keyAt(number), value: nextValue() });
+  const put = (number: number) => ({ key: keyAt(number), value: nextValue(valueBytes) });
   await forEachNumber(0, Math.ceil(keys / KEYS_PER_TXN), 2, txn =>
     client.txn(encodeBulkTxn(put, txn * KEYS_PER_TXN, Math.min(keys, (txn + 1) * KEYS_PER_TXN))),
   );
-  await grantLeases(client, leases);
 }

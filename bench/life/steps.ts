@@ -11,7 +11,7 @@ import { RawClient, revisionOf } from '../raw-client.ts';
 import { newMarker } from '../replica.ts';
 import { until } from '../until.ts';
 import { type Clients, HOT_KEYS } from './clients.ts';
-import { keyAt, nextValue } from './clusters.ts';
+import { keyAt, nextValue, putKeys } from './clusters.ts';
 import { type Service, type Setup, STEP_TIMEOUT_MS } from './service.ts';
 
 const POLL_MS = 100;
@@ -22,6 +22,9 @@ const CHANGED_KEYS = 100;
 const TEST_KEYS = keysFrom(HOT_KEYS);
 const LOST_KEYS = keysFrom(HOT_KEYS + CHANGED_KEYS);
 const DELETED_KEY = keyAt(HOT_KEYS + 2 * CHANGED_KEYS);
+const MANY_LOST_KEYS = 200_000;
+/** So that the watchers' correction of all those keys stays within its limit of 64 MiB. */
+export const SMALL_VALUE_BYTES = 64;
 
 export interface Life extends Setup {
   readonly service: Service;
@@ -34,7 +37,7 @@ export interface Life extends Setup {
 
 /** Wraps the part of a step that is measured. What surrounds it prepares or verifies. */
 type Timed = (work: () => Promise<unknown>) => Promise<void>;
-type Step = (life: Life, timed: Timed) => Promise<void>;
+export type Step = (life: Life, timed: Timed) => Promise<void>;
 
 /** In order: each begins in the state that the previous one leaves. */
 export const STEPS: Readonly<Record<string, Step>> = {
@@ -54,6 +57,15 @@ export const STEPS: Readonly<Record<string, Step>> = {
   switchover: switchOver,
   'second check': check,
   failover: failOver,
+};
+
+/** Two failovers that let watches continue, so that each failback has to correct the watchers. */
+export const LOST_KEYS_STEPS: Readonly<Record<string, Step>> = {
+  init: (life, timed) => timed(() => life.service.init(life, life.primary, life.standby)),
+  'first copy': (life, timed) => timed(() => start(life)),
+  'failback, few keys': (life, timed) => loseKeys(life, timed, 20),
+  'failback, many keys': (life, timed) =>
+    loseKeys(life, timed, Math.min(life.keys, MANY_LOST_KEYS)),
 };
 
 async function start(life: Life): Promise<void> {
@@ -112,7 +124,7 @@ async function rehearseAgain(life: Life, timed: Timed): Promise<void> {
 }
 
 /** No write is in flight when the primary is lost, so the standby must end up with exactly its data. */
-async function failOver(life: Life, timed: Timed): Promise<void> {
+async function failOver(life: Life, timed: Timed, ...flags: string[]): Promise<void> {
   const { primary, standby, clients } = life;
   const changed = [...keysFrom(0), ...TEST_KEYS];
   await clients.stop();
@@ -122,7 +134,7 @@ async function failOver(life: Life, timed: Timed): Promise<void> {
   await Promise.all(primary.members.map(member => member.stop('SIGKILL')));
   await sleep(SILENT_MS);
 
-  await timed(() => promote(life, 'promote', '--accept-loss'));
+  await timed(() => promote(life, 'promote', '--accept-loss', ...flags));
   using client = new RawClient(standby);
   deepStrictEqual(await read(standby, changed), expected);
   deepStrictEqual(await client.count(), life.keys);
@@ -138,6 +150,28 @@ async function failBack(life: Life, timed: Timed): Promise<void> {
   await service.run('fence', '--stop-writes');
   await old.etcdctl(['alarm', 'disarm']);
   await overwrite(old, LOST_KEYS);
+  deepStrictEqual(await listedByFailback(life, timed), LOST_KEYS);
+}
+
+/** The service is stopped during the writes, or it would do much of the work before the failback. */
+async function loseKeys(life: Life, timed: Timed, count: number): Promise<void> {
+  await untilReady(life);
+  await failOver(life, async work => void (await work()), '--skip-compaction');
+  const { standby: old, service } = life;
+  await service.stop();
+  for (const member of old.members) member.start();
+  await old.ready();
+  await putKeys(old, count, SMALL_VALUE_BYTES);
+  service.start();
+  await service.untilEach(status => status.old_source !== undefined);
+  deepStrictEqual((await listedByFailback(life, timed)).length, count);
+  const status = await service.instances[0]?.status();
+  ok(status?.switchover?.failback?.saved?.watches_continue, 'the watchers were not corrected');
+}
+
+/** Fails back, and returns the keys of the lost writes. */
+async function listedByFailback(life: Life, timed: Timed): Promise<string[]> {
+  const { service } = life;
   const earlier = listsOfLostWrites(service);
   await timed(async () => {
     await service.run('failback', '--yes');
@@ -148,10 +182,7 @@ async function failBack(life: Life, timed: Timed): Promise<void> {
   const lines = readFileSync(list, 'utf8').split('\n').filter(Boolean);
   // The old primary's leases expire if the failback takes long enough.
   const lost = lines.map(line => JSON.parse(line)).filter(change => !change.lease_ended);
-  deepStrictEqual(
-    lost.map(({ key }) => key),
-    LOST_KEYS,
-  );
+  return lost.map(({ key }) => key);
 }
 
 async function switchOver(life: Life, timed: Timed): Promise<void> {

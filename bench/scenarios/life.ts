@@ -2,10 +2,10 @@ import type { EtcdCluster } from '../../test/kit/cluster.ts';
 import { sumOfMetric } from '../../test/kit/source-load.ts';
 import { pidsOf, startDestination } from '../clusters.ts';
 import { Clients } from '../life/clients.ts';
-import { startAgedSource } from '../life/clusters.ts';
+import { startAgedSource, VALUE_BYTES } from '../life/clusters.ts';
 import { Service, type Setup } from '../life/service.ts';
 import { measureStep } from '../life/step-meter.ts';
-import { type Life, STEPS } from '../life/steps.ts';
+import { type Life, LOST_KEYS_STEPS, SMALL_VALUE_BYTES, STEPS } from '../life/steps.ts';
 import { finite } from '../report.ts';
 import { type RecordStep, rounds, scaled, type Variant } from '../rounds.ts';
 import { measureStatusOfHost } from '../status-of-host.ts';
@@ -15,11 +15,21 @@ const KEYS = 500_000;
 const LEASES = 5_000;
 const LOG_TAIL_LENGTH = 8_000;
 
-const SETUPS: Readonly<Record<string, Setup>> = {
+const BASELINES: Readonly<Record<string, readonly string[]>> = {
+  'failover in rehearsal': ['first copy', 'failover'],
+  'failback, many keys': ['failback, few keys'],
+};
+
+interface Walk extends Setup {
+  readonly losesKeys?: boolean;
+}
+
+const SETUPS: Readonly<Record<string, Walk>> = {
   'replica mode': { mode: 'replica', instances: 1 },
   'mirror mode': { mode: 'mirror', instances: 1 },
   'replica mode, ha': { mode: 'replica', instances: 2 },
   'mirror mode, ha': { mode: 'mirror', instances: 2 },
+  'replica mode, lost keys': { mode: 'replica', instances: 1, losesKeys: true },
 };
 
 export const life: Scenario = {
@@ -40,15 +50,21 @@ export const life: Scenario = {
 };
 
 /** Records each step, and returns the peaks of all. */
-async function walk(options: ScenarioOptions, setup: Setup, record: RecordStep): Promise<Figures> {
+async function walk(
+  options: ScenarioOptions,
+  { losesKeys, ...setup }: Walk,
+  record: RecordStep,
+): Promise<Figures> {
   const { build, progress, lastStep } = options;
-  if (lastStep !== undefined && !(lastStep in STEPS))
-    throw new Error(`--last-step must be one of: ${Object.keys(STEPS).join(', ')}`);
+  const steps = losesKeys ? LOST_KEYS_STEPS : STEPS;
+  const valueBytes = losesKeys ? SMALL_VALUE_BYTES : VALUE_BYTES;
+  if (lastStep !== undefined && !(lastStep in steps))
+    throw new Error(`--last-step must be one of: ${Object.keys(steps).join(', ')}`);
   const [keys, leases] = [scaled(options, KEYS), scaled(options, LEASES, 10)];
-  await using source = await startAgedSource(options, keys, leases);
+  await using source = await startAgedSource(options, keys, leases, valueBytes);
   await using destination = await startDestination(options);
   await using service = new Service(build, progress);
-  await using clients = new Clients(leases, progress);
+  await using clients = new Clients(leases, !losesKeys, progress);
   await clients.moveTo(source);
   const pair: Life = {
     ...setup,
@@ -66,7 +82,7 @@ async function walk(options: ScenarioOptions, setup: Setup, record: RecordStep):
   });
 
   const peaks = { syncer_mb: 0, disk_mb: 0 };
-  for (const [name, step] of Object.entries(STEPS)) {
+  for (const [name, step] of Object.entries(steps)) {
     await step(pair, async work => {
       clients.takeLongestPause();
       const sentBefore = await sentMib(source);
@@ -75,8 +91,7 @@ async function walk(options: ScenarioOptions, setup: Setup, record: RecordStep):
         ['write_pause_s', clients.takeLongestPause()],
         ['source_sent_mb', (await sentMib(source)) - sentBefore],
       ]);
-      const baselines = name === 'failover in rehearsal' ? ['first copy', 'failover'] : [];
-      record(name, { ...figures, ...observed }, baselines);
+      record(name, { ...figures, ...observed }, BASELINES[name] ?? []);
       peaks.syncer_mb = Math.max(peaks.syncer_mb, figures.syncer_mb ?? 0);
       peaks.disk_mb = Math.max(peaks.disk_mb, figures.disk_mb ?? 0);
     }).catch((cause: unknown) => {
