@@ -27,6 +27,7 @@ import { mixed } from './scenarios/mixed.ts';
 import { outage } from './scenarios/outage.ts';
 import { replicaMode } from './scenarios/replica-mode.ts';
 import { replicaSeeding } from './scenarios/replica-seeding.ts';
+import { rest } from './scenarios/rest.ts';
 import { slowLink } from './scenarios/slow-link.ts';
 import { sourceLoad } from './scenarios/source-load.ts';
 import { steady } from './scenarios/steady.ts';
@@ -57,6 +58,7 @@ const SCENARIOS: readonly Scenario[] = [
   archive,
   undo,
   life,
+  rest,
   endurance,
   sourceLoad,
   wan,

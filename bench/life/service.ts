@@ -27,6 +27,7 @@ export class Service implements AsyncDisposable {
   readonly dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-life-'));
   readonly instances: Syncer[] = [];
   #running = new AsyncDisposableStack();
+  readonly #token = randomUUID();
   readonly #build: Build;
   readonly #log: (text: string) => void;
   #command: Program | undefined;
@@ -42,27 +43,21 @@ export class Service implements AsyncDisposable {
   }
 
   async init({ mode, instances }: Setup, source: EtcdCluster, dest: EtcdCluster): Promise<void> {
-    const token = join(this.dir, 'token');
-    writeFileSync(token, randomUUID(), { mode: 0o600 });
     for (let number = 0; number < instances; number += 1) {
-      const name = `instance-${number}`;
-      const dataDir = join(this.dir, name);
-      const options = { ...this.#build, dataDir, env: ENVIRONMENT };
-      const instance = await Syncer.create([`--config=${dataDir}.yaml`], options);
-      this.instances.push(instance);
       const port = await freePortRange(VIRTUAL_PORTS);
-      await this.#execute([
-        ...['init', `--out=${dataDir}.yaml`, `--mode=${mode}`, `--data-dir=${dataDir}`],
-        ...[`--source-endpoints=${source.endpoints}`, `--dest-endpoints=${dest.endpoints}`],
-        ...[`--http-listen=${instance.httpListen}`, `--http-token-file=${token}`],
-        ...instance.peerFlags,
+      await this.#addInstance(source, [
+        ...[`--mode=${mode}`, `--dest-endpoints=${dest.endpoints}`],
         ...(mode === 'replica'
           ? [`--virtual-member-ports=${port}-${port + VIRTUAL_PORTS - 1}`]
           : []),
-        ...(instances > 1 ? ['--ha', `--instance-name=${name}`] : []),
+        ...(instances > 1 ? ['--ha', `--instance-name=instance-${number}`] : []),
       ]);
-      useDefaultPromotion(`${dataDir}.yaml`);
     }
+  }
+
+  /** Configures an archive in a folder, without a standby. */
+  async initArchive(source: EtcdCluster): Promise<void> {
+    await this.#addInstance(source, [`--archive=${join(this.dir, 'archive')}`]);
   }
 
   start(): void {
@@ -99,6 +94,23 @@ export class Service implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop();
     rmSync(this.dir, { recursive: true, force: true });
+  }
+
+  async #addInstance(source: EtcdCluster, flags: readonly string[]): Promise<void> {
+    const token = join(this.dir, 'token');
+    writeFileSync(token, this.#token, { mode: 0o600 });
+    const dataDir = join(this.dir, `instance-${this.instances.length}`);
+    const options = { ...this.#build, dataDir, env: ENVIRONMENT };
+    const instance = await Syncer.create([`--config=${dataDir}.yaml`], options);
+    this.instances.push(instance);
+    await this.#execute([
+      ...['init', `--out=${dataDir}.yaml`, `--data-dir=${dataDir}`],
+      `--source-endpoints=${source.endpoints}`,
+      ...[`--http-listen=${instance.httpListen}`, `--http-token-file=${token}`],
+      ...instance.peerFlags,
+      ...flags,
+    ]);
+    useDefaultPromotion(`${dataDir}.yaml`);
   }
 
   async #execute(args: readonly string[]): Promise<void> {
