@@ -109,7 +109,7 @@ const FINDINGS: Rows<Exclude<CheckName, Advice | FailbackCheck>> = {
   'promotion options': [
     test(
       'replication/skip-compaction.etcd.test.ts',
-      "stored option is refused for Kubernetes' data",
+      'refuses the flag, and ignores the stored option',
     ),
   ],
   operators: [FIRST_RUN],
