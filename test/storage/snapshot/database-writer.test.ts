@@ -111,7 +111,7 @@ describe('the database writer', () => {
 test.each([0, 3])('a failed write is thrown, in a database with %i large rows', async length => {
   using folder = new Folder();
   await using handle = await open(folder.write(Buffer.alloc(0)), 'w+');
-  vi.spyOn(handle, 'writeFile').mockRejectedValueOnce(new Error('the disk is full'));
+  vi.spyOn(handle, 'writev').mockRejectedValueOnce(new Error('the disk is full'));
   const writer = new DatabaseWriter(handle);
   const batches = Array.from({ length }, (_, i) => [
     elementOf(Buffer.of(i), Buffer.alloc(2 ** 20)),
