@@ -39,8 +39,9 @@ const FILES = readdirSync(join(import.meta.dirname, 'test'), { recursive: true, 
  * A file needs a process of its own if it mocks a module, or if it reads the process's timers or
  * tasks, which may include an earlier file's. All others share loaded modules.
  */
-function projectOf(path: string, text: string): 'pure' | 'pure-mocked' | 'etcd' {
+function projectOf(path: string, text: string): 'pure' | 'pure-mocked' | 'etcd' | 'last' {
   if (startsServers(path)) return 'etcd';
+  if (text.includes('skipIfLate(')) return 'last';
   return /(vi\.mock|getTimerCount|runningTasks|currentTasks|showProgress)\(/.test(text)
     ? 'pure-mocked'
     : 'pure';
@@ -116,6 +117,10 @@ export default defineConfig({
           // Many processes share a few cores. The report names each test that needed its retry.
           retry: process.env.CI === undefined ? 0 : 1,
         },
+      },
+      {
+        // See test/kit/deadline.ts.
+        test: { ...WITHOUT_SERVERS, ...project('last'), sequence: { groupOrder: 2 } },
       },
     ],
   },

@@ -1,4 +1,5 @@
 import type { Reporter, TestModule } from 'vitest/node';
+import { TOO_LATE } from './deadline.ts';
 import { TIER, type Tier } from './tiers.ts';
 
 declare module 'vitest' {
@@ -27,6 +28,7 @@ export class NotRunReporter implements Reporter {
     const lines = [
       ...[...projects].flatMap(project => project.getProvidedContext().unavailable ?? []),
       ...describeUnmetRequirements(modules),
+      ...describeLateTests(modules),
       ...this.#describeLaterTiers(),
     ];
     for (const line of lines) process.stdout.write(`not run: ${line}\n`);
@@ -39,6 +41,15 @@ export class NotRunReporter implements Reporter {
     if (TIER === 'quick') return [`${files('ci')}: ${COMMANDS.ci}`, nightly];
     return TIER === 'ci' ? [nightly] : [];
   }
+}
+
+function describeLateTests(modules: readonly TestModule[]): readonly string[] {
+  const { length } = modules
+    .flatMap(({ children }) => [...children.allTests('skipped')])
+    .map(test => test.result())
+    .filter(result => result.state === 'skipped' && result.note === TOO_LATE);
+  if (length === 0) return [];
+  return [`${length} of the simulation's tests, because the time was up: ${COMMANDS.ci}`];
 }
 
 function describeUnmetRequirements(modules: readonly TestModule[]): readonly string[] {

@@ -1,6 +1,7 @@
 // @module-tag ci
 
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, type TestContext, test } from 'vitest';
+import { skipIfLate } from '../kit/deadline.ts';
 import { type NamedJob, runsOf, sampler, seeds, sweepCases } from './jobs.ts';
 import { Simulation, UsageError } from './launch.ts';
 import { FAILURES } from './machine/network.ts';
@@ -17,9 +18,15 @@ const ARCHIVE_STRIDE = 40;
 const LIMITS = { timeout: 600_000 };
 
 let simulation: Simulation;
+let current: Pick<TestContext, 'skip'>;
 
 beforeAll(async () => {
   simulation = await Simulation.launch();
+});
+
+beforeEach(({ skip }) => {
+  current = { skip };
+  skipIfLate(current);
 });
 
 afterAll(() => simulation[Symbol.asyncDispose]());
@@ -29,6 +36,7 @@ async function run(jobs: Iterable<NamedJob> | AsyncIterable<NamedJob>) {
   const failures: string[] = [];
   const events = new Set<string>();
   for await (const job of jobs) {
+    if (failures.length === 0) skipIfLate(current);
     const { failure, counts } = await simulation.run(job);
     if (failure !== undefined) failures.push(`${job.name}: ${failure}`);
     for (const event of counts.keys()) events.add(event);

@@ -1,6 +1,7 @@
 // @module-tag ci
 
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
+import { skipIfLate } from '../../kit/deadline.ts';
 import { atNight } from '../../kit/nightly.ts';
 import { Simulation } from '../launch.ts';
 import { COPIES, FAULTS, OPERATIONS } from './plan.ts';
@@ -118,6 +119,8 @@ let simulation: Simulation;
 beforeAll(async () => {
   simulation = await Simulation.launch();
 });
+
+beforeEach(({ skip }) => skipIfLate({ skip }));
 
 afterAll(() => simulation[Symbol.asyncDispose]());
 
