@@ -10,6 +10,7 @@ import { seal } from '../src/history/archive/format/seal.ts';
 import { sealSlice } from '../src/history/archive/format/slice.ts';
 import { Joins } from '../src/history/archive/ship/joins.ts';
 import { type BaseFile, pathOf } from '../src/history/store/layout.ts';
+import { SHORT_PART_MS } from '../src/history/store/retention.ts';
 import { encodeMark, type TimeMark } from '../src/history/store/time-marks.ts';
 import { CLUSTER_ID, compact, put, Recording } from '../test/history/recording.ts';
 import { TestArchive } from '../test/kit/archive.ts';
@@ -43,7 +44,7 @@ export async function measureLastHour(
 ): Promise<Figures> {
   const span = spanOf(
     retentionMs,
-    input === 'local' ? retentionMs / 2 : proofPeriodMs(retentionMs),
+    input === 'local' ? Math.min(retentionMs / 2, SHORT_PART_MS) : proofPeriodMs(retentionMs),
   );
   await using recording = await new Recording().open();
   await record(recording, span);

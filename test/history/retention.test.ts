@@ -9,6 +9,7 @@ import {
   nextRemoval,
   orphanedSwitchover,
   reserveBytes,
+  SHORT_PART_MS,
   type Usage,
 } from '../../src/history/store/retention.ts';
 
@@ -128,6 +129,13 @@ test('a base is due after half the period or a quarter of the limit, unless the 
   expect([49, 50].map(nowMs => isBaseDue(timeline([0], 9), nowMs, LIMITS))).toEqual([false, true]);
   expect(isBaseDue(timeline([0], 9, [0, 3, 6]), 9, LIMITS)).toBe(true);
   expect(isBaseDue(timeline([9], 9), 1_000, LIMITS)).toBe(false);
+});
+
+test('a long period has a base each day, once that is small beside the entries', () => {
+  const limits = { ...LIMITS, retentionMs: 30 * SHORT_PART_MS };
+  expect(isBaseDue(timeline([0], 4), SHORT_PART_MS, limits)).toBe(true);
+  expect(isBaseDue(timeline([0], 4), SHORT_PART_MS - 1, limits)).toBe(false);
+  expect(isBaseDue(timeline([0], 3), SHORT_PART_MS, limits)).toBe(false);
 });
 
 test('a timeline that awaits its base after a switchover is lost with the previous one', () => {

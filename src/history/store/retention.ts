@@ -16,6 +16,10 @@ const RESERVE_BYTES = 768 * 1024 ** 2;
 /** A part covers at most this share of the retention period, and of the size limit. */
 const PART_OF_PERIOD = 1 / 2;
 const PART_OF_LIMIT = 1 / 4;
+/** In a long period a part can end after this time, so that a recent write needs no replay of weeks. */
+export const SHORT_PART_MS = 24 * 3_600_000;
+/** The next base must then cost no more than this, which is a fraction of the smallest write. */
+const BASE_BYTES_PER_ENTRY = 32;
 /** The most that the history holds, just before its oldest part expires. */
 export const KEPT_PERIODS = 1 + PART_OF_PERIOD;
 export const KEPT_BASES = KEPT_PERIODS / PART_OF_PERIOD + 1;
@@ -171,8 +175,10 @@ export function isBaseDue(
 ): boolean {
   const base = bases.at(-1);
   if (base === undefined || lastIndex <= base.index) return false;
+  const ageMs = nowMs - base.timeMs;
   return (
-    nowMs - base.timeMs >= PART_OF_PERIOD * retentionMs ||
+    ageMs >= PART_OF_PERIOD * retentionMs ||
+    (ageMs >= SHORT_PART_MS && base.bytes <= BASE_BYTES_PER_ENTRY * (lastIndex - base.index)) ||
     sizeOf(filesAfter(segments, base.index)) >= PART_OF_LIMIT * maxBytes
   );
 }
