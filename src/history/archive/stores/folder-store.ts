@@ -7,6 +7,8 @@ import { unlessMissing } from '../../../base/util/unless-missing.ts';
 import type { Body, ListRange, Store, StoredObject } from './store.ts';
 
 const CHUNK_BYTES = 1024 ** 2;
+/** A month has half a million slices, and on NFS each call takes a round trip. */
+const STATS_IN_FLIGHT = 32;
 /** Holds the files that are being written. */
 const PARTIAL_FOLDER = '.partial';
 /** A file there that has not grown for this long was left by a killed process. */
@@ -101,13 +103,20 @@ export class FolderStore implements Store {
 
   async *#walk(folder: string, after: string): AsyncGenerator<StoredObject> {
     const children = (await unlessMissing(readdir(join(this.url, folder)))) ?? [];
-    for (const name of children.sort().map(child => folder + child)) {
-      if (name <= after && !after.startsWith(`${name}/`)) continue;
-      const stats = await unlessMissing(stat(join(this.url, name)));
-      if (stats?.isDirectory()) yield* this.#walk(`${name}/`, after);
-      else if (stats?.isFile() && name > after)
-        yield { name, bytes: stats.size, storedMs: Math.floor(stats.mtimeMs), isDeleted: false };
-    }
+    const names = children
+      .map(child => folder + child)
+      .filter(name => name > after || after.startsWith(`${name}/`))
+      .sort();
+    const inspect = async (name: string) =>
+      [name, await unlessMissing(stat(join(this.url, name)))] as const;
+    while (names.length > 0)
+      for (const [name, stats] of await Promise.all(
+        names.splice(0, STATS_IN_FLIGHT).map(inspect),
+      )) {
+        if (stats?.isDirectory()) yield* this.#walk(`${name}/`, after);
+        else if (stats?.isFile() && name > after)
+          yield { name, bytes: stats.size, storedMs: Math.floor(stats.mtimeMs), isDeleted: false };
+      }
   }
 
   async *#chunks(
