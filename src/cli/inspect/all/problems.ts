@@ -50,8 +50,11 @@ function findFileProblem({ dataDir: { options } }: Config): Problem | undefined 
 }
 
 async function findGatewayProblem(config: Config): Promise<Problem | undefined> {
-  const folder = await findSilentGateway(config, process.env);
-  if (folder === undefined) return undefined;
-  const action = `Read the gateway's log, and start it. If this host no longer needs it, delete ${folder}.`;
+  const silent = await findSilentGateway(config, process.env);
+  if (silent === undefined) return undefined;
+  const action =
+    silent.failure === undefined
+      ? `Read the gateway's log, and start it. If this host no longer needs it, delete ${silent.folder}.`
+      : `Read the gateway's log, and restart it: ${silent.failure}.`;
   return { state: 'bad', text: 'Its gateway on this host does not respond', action };
 }

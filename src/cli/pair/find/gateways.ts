@@ -57,11 +57,14 @@ export async function fetchLocalGateway(
 export async function findSilentGateway(
   config: Config,
   environment: NodeJS.ProcessEnv,
-): Promise<DataDir | undefined> {
+): Promise<{ readonly folder: DataDir; readonly failure?: string } | undefined> {
   const own = ownDirectories(config, environment);
   if (own.some(({ gateway }) => isClosed(gateway.path))) return undefined;
-  const answers = own.map(each => fetchAt(each, ALIVE_TIMEOUT_MS).catch(() => undefined));
-  return (await Promise.all(answers)).some(Boolean) ? undefined : own[0]?.gateway;
+  const answers = await Promise.allSettled(own.map(each => fetchAt(each, ALIVE_TIMEOUT_MS)));
+  if (answers.some(each => each.status === 'fulfilled' && each.value)) return undefined;
+  const failed = answers.find(each => each.status === 'rejected');
+  const folder = own[failed ? answers.indexOf(failed) : 0]?.gateway;
+  return folder && { folder, ...(failed && { failure: errorText(failed.reason) }) };
 }
 
 /** Returns the data directories that a gateway has used for these options, or that are closed to the caller. */
