@@ -1,5 +1,5 @@
 import { Command, CommanderError } from 'commander';
-import { COMMANDS } from '../src/cli/commands.ts';
+import { addCommands } from '../src/cli/commands.ts';
 import { OPTIONS } from '../src/config/options.ts';
 
 const SHARED_FLAGS = new Set<string | undefined>([
@@ -12,7 +12,7 @@ const SHARED_FOOTER = /^Options outside the /;
 /** Builds the command reference from the help of each command. */
 export async function commandReference(): Promise<string> {
   const program = new Command('etcd-syncer');
-  for (const load of Object.values(COMMANDS)) (await load())(program);
+  await addCommands(program);
   const intro =
     'Generated from `etcd-syncer COMMAND --help-all`. The options that commands share are in [Options](options.md).';
   return ['# Commands\n', `${intro}\n`, ...sectionsOf(program, [])].join('\n');

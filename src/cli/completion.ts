@@ -13,7 +13,6 @@ Examples:
 export function completionCommand(parent: Command): void {
   acceptOptions(parent.command('completion'))
     .addArgument(new Argument('<shell>').choices(SHELLS))
-    .description('print a shell completion script')
     .addHelpText('after', EXAMPLES)
     .addOption(new Option('--names', 'list the values of --name, for the script').hideHelp())
     .action((shell: (typeof SHELLS)[number], { names }: { names?: boolean }) => {

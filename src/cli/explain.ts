@@ -20,7 +20,6 @@ export function explainCommand(parent: Command): void {
       '[code]',
       'an error code such as SEAT_MISSING, or an alert such as EtcdSyncerDown; without it, all codes are listed',
     )
-    .description('explain an error code or alert, and what to do about it')
     .action((name: string | undefined) => {
       printGeneral(process.stdout, name === undefined ? listCodes() : explain(name));
     });

@@ -15,7 +15,6 @@ Examples:
 
 export function gatewayCommand(parent: Command): void {
   addOptions(parent.command('gateway'), 'gateway')
-    .description("forward clients' connections to whichever cluster is the primary")
     .addHelpText('after', EXAMPLES)
     .action(async options => {
       keepHeapSmall();

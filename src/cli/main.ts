@@ -7,7 +7,7 @@ import { toSyncerError } from '../base/errors/errors.ts';
 import { resolver } from '../base/net/lookup.ts';
 import { printable } from '../base/util/printable.ts';
 import { VERSION } from '../base/version.ts';
-import { COMMANDS, groupCommands } from './commands.ts';
+import { addCommands, groupCommands } from './commands.ts';
 import { asksForJson, normalizeArgs } from './options/normalize-args.ts';
 import { printJsonError } from './terminal/json.ts';
 import { columnsOf, print, printGeneral, reflow, verbatim } from './terminal/print.ts';
@@ -19,10 +19,7 @@ import { citeManualIn, runnable } from './terminal/runnable.ts';
  * prints the result.
  */
 
-/**
- * These flags are handled before commander sees them. Otherwise, like any first argument that is
- * not a command, they would load every command, which is slow.
- */
+/** Commander allows only one short flag for an option. */
 const VERSION_FLAGS: readonly string[] = ['-v', '-V', '--version'];
 
 const EXIT_USAGE = 2;
@@ -64,11 +61,8 @@ if (VERSION_FLAGS.includes(first)) {
 }
 // Every package, and the container image, has docs/ beside dist/.
 citeManualIn(fileURLToPath(new URL('../../docs/', import.meta.url)));
-const loadsOneCommand = first !== 'completion' && Object.hasOwn(COMMANDS, first);
-const requested = loadsOneCommand ? COMMANDS[first] : undefined;
 // A sub-command inherits exitOverride() when it is added, so commands are loaded after that call.
-for (const load of requested === undefined ? Object.values(COMMANDS) : [requested])
-  (await load())(program);
+await addCommands(program, process.argv.slice(2));
 groupCommands(program);
 
 // A reader that closes the pipe early (`| head`) is not an error, and does not change the exit

@@ -3,12 +3,10 @@ import { COMMIT, VERSION } from '../base/version.ts';
 import { acceptOptions } from './options/command-options.ts';
 
 export function versionCommand(parent: Command): void {
-  acceptOptions(parent.command('version'))
-    .description('print the version and commit of etcd-syncer, and the version of Node.js')
-    .action(() => {
-      const { versions, platform, arch } = process;
-      process.stdout.write(
-        `etcd-syncer ${VERSION} (Node.js ${versions.node}, ${platform} ${arch}), commit ${COMMIT}\n`,
-      );
-    });
+  acceptOptions(parent.command('version')).action(() => {
+    const { versions, platform, arch } = process;
+    process.stdout.write(
+      `etcd-syncer ${VERSION} (Node.js ${versions.node}, ${platform} ${arch}), commit ${COMMIT}\n`,
+    );
+  });
 }

@@ -111,7 +111,7 @@ test("a command keeps its own flag that has the name of another command's option
   expect(action.mock.lastCall?.[0]).toEqual({ bumpRevision: '5' });
 });
 
-const ADD_COMMANDS = await Promise.all(Object.values(COMMANDS).map(load => load()));
+const ADD_COMMANDS = await Promise.all(Object.values(COMMANDS).map(({ load }) => load()));
 const WITHOUT_SETTINGS = ['explain', 'version', 'completion', 'snapshot inspect'];
 const REQUIRED_WORDS: Readonly<Record<string, readonly string[]>> = {
   undo: ['--revisions=2', '--endpoints=127.0.0.1:1'],

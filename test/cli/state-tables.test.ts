@@ -27,7 +27,7 @@ const OPEN: RehearsalCheckpoint = {
     areLeasesSettled: false,
   },
 };
-const ADD_COMMANDS = await Promise.all(Object.values(COMMANDS).map(load => load()));
+const ADD_COMMANDS = await Promise.all(Object.values(COMMANDS).map(({ load }) => load()));
 
 function parse(args: readonly string[], preAction = (): void => undefined): Promise<Command> {
   const program = new Command().exitOverride().hook('preAction', preAction);

@@ -68,7 +68,6 @@ replication has stopped, or the archive is stale.`;
 
 export function checkCommand(parent: Command): void {
   const command = addOptions(parent.command('check'), 'check')
-    .description('compare the standby and the archive with the primary')
     .option('--only-prefix <prefix>', "compare only the primary's keys under this prefix", '')
     .option('--keys-only', 'compare key names and their leases, but not values')
     .option(

@@ -75,7 +75,6 @@ export function failbackCommand(parent: Command): void {
     addOptions(parent.command('failback'), 'run'),
     'the whole plan, each step, the saved snapshot and --initial-cluster',
   )
-    .description('after a promotion, save the old primary and make it the standby')
     .option('--dry-run', 'check both clusters and print the plan, without changing anything')
     .option('--yes', 'do not ask for confirmation')
     .option(

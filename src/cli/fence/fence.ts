@@ -55,9 +55,6 @@ Exit code 0: the rules were printed, the writes are stopped, or the test has pas
 
 export function fenceCommand(parent: Command): void {
   const command = addOptions(parent.command('fence'), 'run')
-    .description(
-      'print nftables rules that keep clients away from the cluster that a failover leaves',
-    )
     .option('--test', "instead, check on an application's host that one cluster is fenced")
     .addOption(
       new Option(

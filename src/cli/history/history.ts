@@ -39,7 +39,6 @@ Examples:
 
 export function historyCommand(parent: Command): void {
   const command = addSelectionFlags(parent.command('history'))
-    .description("list the primary's past writes, with their revision, time, user and keys")
     .option('--values', 'also print the values that were written, overwritten or deleted')
     .addOption(rawOption())
     .option('--all-keys', 'print every key of a large request; --json always does')

@@ -46,9 +46,6 @@ Examples:
 export function restoreCommand(parent: Command): void {
   const command = parent
     .command('restore')
-    .description(
-      'write a snapshot of the primary as it was at a past revision or time, by default the latest',
-    )
     .option('--revision <n>', 'the last revision to include, or `latest`', text =>
       text === 'latest' ? Number.POSITIVE_INFINITY : parseCount(text),
     )

@@ -65,9 +65,7 @@ Exit code 0: planned, or everything selected is back; 2: no selection, or a wron
 skipped, not found or deleted again. To end a rehearsal, use \`rehearse --end\` instead.`;
 
 export function undoCommand(parent: Command): void {
-  const command = parent
-    .command('undo')
-    .description('take back the selected writes in the live cluster; only plans without --apply');
+  const command = parent.command('undo');
   addConnectionOptions(addUndoFlags(command), 'undo').addHelpText('after', EXAMPLES);
   addChangingAction(command, (flags: UndoFlags) => {
     if (flags.saved !== undefined) return undoSaved(flags.saved, flags, CommandLine.of(command));

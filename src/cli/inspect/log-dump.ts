@@ -18,7 +18,7 @@ interface DumpFlags extends Flags {
 }
 
 export function logDumpCommand(parent: Command): void {
-  const log = parent.command('log').description('inspect the local log');
+  const log = parent.command('log');
   addOptions(log.command('dump'), 'log-dump')
     .description('print decoded entries of the local log; values and passwords are masked')
     .option('--from <index>', 'first index to print', parseCount)

@@ -46,7 +46,6 @@ interface ProbeFlags extends Flags {
 
 export function probeCommand(parent: Command): void {
   addOptions(parent.command('probe'), 'probe')
-    .description('measure replication latency by writing test keys to the primary')
     .option(
       '--count <n>',
       'number of keys to write (default: 100, or unlimited with --duration)',

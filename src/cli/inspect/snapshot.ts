@@ -15,7 +15,7 @@ interface InspectFlags extends Flags {
 }
 
 export function snapshotCommand(parent: Command): void {
-  const snapshot = parent.command('snapshot').description('inspect etcd database files');
+  const snapshot = parent.command('snapshot');
   acceptOptions(snapshot.command('inspect'))
     .argument('<file>', BACKUP_HELP)
     .description(

@@ -98,9 +98,6 @@ interface StatusFlags extends Flags {
 
 export function statusCommand(parent: Command): void {
   addOptions(parent.command('status'), 'status')
-    .description(
-      'show the status of a running etcd-syncer or gateway, of an emergency kit, or of an archive',
-    )
     .addOption(
       new Option('--all', 'show a row for each configuration on this host').conflicts([
         ...(Object.keys(OPTIONS) as OptionName[]).filter(name => !WITH_ALL.includes(name)),

@@ -26,10 +26,7 @@ Examples:
  * to use while etcd-syncer is running.
  */
 export function authCommand(parent: Command): void {
-  const auth = parent
-    .command('auth')
-    .description('list and resolve user and role changes that could not be replicated')
-    .addHelpText('after', EXAMPLES);
+  const auth = parent.command('auth').addHelpText('after', EXAMPLES);
   addOptions(auth.command('held'), 'auth')
     .description('list the auth changes that were not applied to the standby')
     .action(async options => {

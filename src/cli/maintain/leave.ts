@@ -30,7 +30,6 @@ release is interrupted, run it again.`;
 
 export function leaveCommand(parent: Command): void {
   const command = addOptions(parent.command('leave'), 'leave')
-    .description("remove etcd-syncer's learner from the primary; a running etcd-syncer then exits")
     .option(
       '--release-standby',
       'also make the standby an ordinary, writable cluster (replica mode)',

@@ -26,7 +26,6 @@ interface LiftCommands {
 
 export function liftCommand(parent: Command): void {
   addOptions(parent.command('lift'), 'run')
-    .description("print the commands that raise the standby's revision far above the primary's")
     .option('--json', 'print the commands as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown>) => {

@@ -17,7 +17,6 @@ The change lasts until the process exits. You can also send SIGUSR2 to toggle de
 
 export function logLevelCommand(parent: Command): void {
   const command = addOptions(parent.command('log-level'), 'status')
-    .description('show or change the log level of a running etcd-syncer')
     .addArgument(new Argument('[level]', 'the level to set').choices(LOG_LEVELS))
     .addHelpText('after', EXAMPLES);
   addChangingAction(command, async (level: string | undefined, options: Flags) => {

@@ -22,7 +22,6 @@ Exit code 0: released, or ready in a dry run; 3: refused or failed, with the rea
 
 export function releaseCommand(parent: Command): void {
   const command = addOptions(parent.command('release'), 'release')
-    .description('make a primary that is stuck in a switchover writable again (replica mode)')
     .option('--dry-run', 'report whether the cluster can be released, without changing anything')
     .option('--yes', 'do not ask for confirmation')
     .addHelpText('after', EXAMPLES);

@@ -23,7 +23,6 @@ interface ResetFlags extends Flags {
 
 export function resetCommand(parent: Command): void {
   const command = addOptions(parent.command('reset'), 'log-dump')
-    .description("empty a stopped etcd-syncer's data directory, except for the history")
     .option('--force', "also discard the primary's writes that were received during a rehearsal")
     .option('--yes', 'do not ask for confirmation')
     .addHelpText('after', EXAMPLES);

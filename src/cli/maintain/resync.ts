@@ -35,9 +35,6 @@ interface ResyncFlags extends Flags {
 
 export function resyncCommand(parent: Command): void {
   const command = addOptions(parent.command('resync'), 'run')
-    .description(
-      'resynchronize the standby or archive after the primary was restored from a backup or rebuilt',
-    )
     .option('--dry-run', 'show the findings and the plan without changing anything')
     .option('--force', 'resynchronize even if there is no sign that it is needed')
     .option(

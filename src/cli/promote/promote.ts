@@ -103,7 +103,6 @@ export function promoteCommand(parent: Command): void {
     addOptions(parent.command('promote'), 'promote'),
     "each step, the learner's removal, why clients need a restart, and advice on locks and proxies",
   )
-    .description('make the standby the primary and end replication, or take that back')
     .option(
       '--dry-run',
       'report whether a promotion is possible and what would be lost, without changing anything',

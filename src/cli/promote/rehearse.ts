@@ -21,7 +21,6 @@ export function rehearseCommand(parent: Command): void {
     addOptions(parent.command('rehearse'), 'promote'),
     'each step, and advice on locks and watches',
   )
-    .description('test a failover while the primary keeps its clients, or end that test')
     .addOption(
       new Option('--end', "save and discard the test's writes, and catch up").conflicts([
         'check',

@@ -27,7 +27,6 @@ interface AdoptFlags extends Flags, AdoptRequest {}
 
 export function adoptCommand(parent: Command): void {
   const command = addOptions(parent.command('adopt'), 'run')
-    .description('make a cluster that has data the standby, after saving that data (replica mode)')
     .option('--overwrite <cluster-id>', "the destination's cluster ID, in hex", parseClusterId)
     .option('--force', 'with --overwrite: also replace data that is not a copy of the primary')
     .option('--dry-run', 'show the plan without changing anything')

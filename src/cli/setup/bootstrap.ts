@@ -63,7 +63,6 @@ export function bootstrapCommand(parent: Command): void {
     if (command.args.length > 0) throw new SyncerError('CONFIG_INVALID', text);
   });
   addOptions(command, 'bootstrap')
-    .description('seed a standby from a snapshot, or build the database file for a new one')
     .option('--snapshot <file>', BACKUP_HELP)
     .option(
       '--from-source',

@@ -31,7 +31,6 @@ Exit code 0: valid, possibly with warnings; 2: an invalid option, configuration 
 
 export function configCommand(parent: Command): void {
   addOptions(parent.command('config'), 'run')
-    .description('validate the settings, and print each value with its origin')
     .option(
       '--skip-files',
       'do not read certificates, passwords or tokens, which may exist only on the target host',

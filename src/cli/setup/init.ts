@@ -58,7 +58,6 @@ export function initCommand(parent: Command): void {
     addOptions(command, 'run'),
     "the clusters' IDs, the certificates, all firewall rules, and the disk space needed",
   )
-    .description('write a configuration file for a standby, an archive or both')
     .option('--out <file>', `the file to write (default: ${LOCAL_CONFIG})`, parsePath)
     .option(
       '--source-pki <dir>',

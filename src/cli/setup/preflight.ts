@@ -66,7 +66,6 @@ Exit code 0: no errors, possibly warnings; 3: an error, printed with its code, o
 
 export function preflightCommand(parent: Command): void {
   addVerbose(addOptions(parent.command('preflight'), 'run'), 'the checks that pass')
-    .description('check everything that `run` depends on, and print what needs attention')
     .option(
       '--standby-only',
       'instead, test an emergency kit: check that this host could fail over',

@@ -43,7 +43,6 @@ function examplesFor(configuration: Configuration): string {
 
 export function runCommand(parent: Command): void {
   addOptions(parent.command('run'), 'run')
-    .description('replicate from the primary to a standby, an archive or both, until stopped')
     .addHelpText('before', ({ command }) => examplesFor(choiceOf(command).configuration))
     .action(async options => {
       limitHeapGrowth();

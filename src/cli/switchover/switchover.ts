@@ -69,7 +69,6 @@ export function switchoverCommand(parent: Command): void {
     addOptions(parent.command('switchover'), 'switchover'),
     'the steps of the plan, why clients need a restart, and --initial-cluster',
   )
-    .description('swap the roles of primary and standby, and keep replicating (replica mode)')
     .addOption(
       new Option(
         '--to <cluster>',
