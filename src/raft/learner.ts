@@ -159,6 +159,11 @@ export class Learner {
     return this.#ready();
   }
 
+  /** While this is false, `tick` has nothing to do. */
+  get hasBufferedAppends(): boolean {
+    return this.#reorderBuffer.size > 0;
+  }
+
   /** Records that part of an append has arrived and the rest is in flight. */
   markPartialAppend(nowMs: number): void {
     this.#heartbeatThrottle.markAppendInFlight(nowMs);

@@ -1,5 +1,6 @@
 import { resolver } from '../base/net/lookup.ts';
 import { runningTasks } from '../base/tasks.ts';
+import { startTicking } from '../base/util/pause.ts';
 import { required } from '../base/util/required.ts';
 import type { Context } from '../config/context.ts';
 import { hostsOf } from '../config/hosts.ts';
@@ -67,6 +68,7 @@ export class Server<M extends Mode = Mode> {
   readonly #activeAnswer: ActiveAnswer;
   readonly #spotCheck = new SpotCheck(() => this.#activeAnswer.confirm());
   readonly #recorder: Recorder;
+  readonly #prefixHash: string;
   readonly #blackHoles: BlackHoleWatch;
   readonly #workspace: WorkspaceWatch;
   readonly #saves: SaveWatch;
@@ -87,6 +89,7 @@ export class Server<M extends Mode = Mode> {
     createCompanion?: CreateCompanion,
   ) {
     const { config, logger } = context;
+    this.#prefixHash = checkpointPrefixHash(config.checkpointPrefix);
     const currentConfig = async () => (await this.mode.currentConfig?.()) ?? config;
     const status = (): AssessedStatus => this.status();
     const facts = (): Status => this.#facts();
@@ -95,7 +98,7 @@ export class Server<M extends Mode = Mode> {
       currentConfig,
       members,
       // `promote` on a passive instance goes to the active one.
-      otherHosts: () => hostsOf([this.mode.status().ha?.writer?.url]),
+      otherHosts: () => (config.ha ? hostsOf([this.mode.status().ha?.writer?.url]) : []),
       errorLogger: host === 'command' ? logger.child({}, { level: 'silent' }) : undefined,
     });
     const { errors, metrics, signal } = this.#shell.context;
@@ -168,8 +171,8 @@ export class Server<M extends Mode = Mode> {
 
   /** Runs until `stop`, or rejects with the SyncerError that ended replication. */
   async run(whileLocked?: WhileLocked): Promise<void> {
-    const sampling = setInterval(() => this.#sample(), SAMPLE_MS).unref();
-    this.#shell.ended.addEventListener('abort', () => clearInterval(sampling));
+    const sampling = startTicking(() => this.#sample(), SAMPLE_MS);
+    this.#shell.ended.addEventListener('abort', sampling.stop);
     await this.#shell.run(() => this.#runLocked(), whileLocked);
   }
 
@@ -240,8 +243,11 @@ export class Server<M extends Mode = Mode> {
    * @param outdatedCode an error whose command must not be offered
    */
   status(outdatedCode?: string): AssessedStatus {
+    return this.#assess(this.#facts(), outdatedCode);
+  }
+
+  #assess(facts: Status, outdatedCode?: string): AssessedStatus {
     const nowMs = Date.now();
-    const facts = this.#facts();
     const { promotion } = facts;
     const dns = resolver.problems;
     const tasks = runningTasks();
@@ -307,7 +313,7 @@ export class Server<M extends Mode = Mode> {
     const facts = {
       name: ownNameOf(config),
       ...common,
-      checkpoint_prefix_hash: checkpointPrefixHash(config.checkpointPrefix),
+      checkpoint_prefix_hash: this.#prefixHash,
       ...(promotion && { promotion }),
       ...(Object.keys(promotion_options).length > 0 && { promotion_options }),
     };
@@ -332,7 +338,7 @@ export class Server<M extends Mode = Mode> {
     this.#clientPorts.sample(facts);
     this.#loss.sample(Date.now());
     this.#clients.sample(facts, Date.now());
-    this.#recorder.record(this.status(), this.mode.traffic);
+    this.#recorder.record(this.#assess(facts), this.mode.traffic);
   }
 
   #promotionOptions(status: ModeStatus): PromotionOptions {

@@ -2,6 +2,7 @@ import { SyncerError } from '../base/errors/errors.ts';
 import { Connections } from '../base/http/connections.ts';
 import type { Logger } from '../base/logger.ts';
 import type { TlsSource } from '../base/tls/tls.ts';
+import { startTicking, type Ticker } from '../base/util/pause.ts';
 import { retry } from '../base/util/retry.ts';
 import type { Message } from '../etcd/wire/types.ts';
 import { ALL_PEERS, type AllowedPeers } from './allowed-peers.ts';
@@ -72,7 +73,7 @@ export class Transport {
   #running = false;
   #isDialed = false;
   #dialTimer: NodeJS.Timeout | undefined;
-  #steeringTimer: NodeJS.Timeout | undefined;
+  #steeringTimer: Ticker | undefined;
 
   constructor(options: TransportOptions) {
     this.#options = options;
@@ -177,9 +178,9 @@ export class Transport {
     this.#dialTimer = setTimeout(() => {
       if (!this.#isDialed) this.#options.events.onNotDialed();
     }, NOT_DIALED_TIMEOUT_MS);
-    this.#steeringTimer = setInterval(() => {
+    this.#steeringTimer = startTicking(() => {
       for (const peer of this.#peers.values()) peer.steer();
-    }, STEERING_INTERVAL_MS).unref();
+    }, STEERING_INTERVAL_MS);
     // Both run until stopped and handle their own errors.
     void this.#versions.run();
     void this.#members.run();
@@ -227,7 +228,7 @@ export class Transport {
   async stop(): Promise<void> {
     this.#running = false;
     clearTimeout(this.#dialTimer);
-    clearInterval(this.#steeringTimer);
+    this.#steeringTimer?.stop();
     this.#versions.stop();
     this.#members.stop();
     this.#terms.stop();

@@ -24,6 +24,10 @@ export class Arrivals {
     this.#index = index;
   }
 
+  get hasMarks(): boolean {
+    return this.#marks.length > 0;
+  }
+
   /** True if entries arrive as the source commits them. */
   isCurrent(nowMs: number): boolean {
     return (

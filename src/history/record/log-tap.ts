@@ -1,7 +1,7 @@
 import { link, rm, stat, writeFile } from 'node:fs/promises';
 import type { Position } from '../../base/model/position.ts';
 import { makeDirectory, syncDirectory } from '../../base/util/files.ts';
-import { pause } from '../../base/util/pause.ts';
+import { aligned, pause } from '../../base/util/pause.ts';
 import { unlessMissing } from '../../base/util/unless-missing.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import type { LogObserver, Segment } from '../../storage/log/segment.ts';
@@ -57,7 +57,7 @@ export class LogTap implements LogObserver {
   readonly #root: string;
   readonly #onFailed: (error: unknown) => void;
   readonly #switchover: () => Switchover | undefined;
-  readonly #timer: NodeJS.Timeout;
+  #timer: NodeJS.Timeout | undefined;
   #arrivals: Arrivals;
   #timeline: OpenTimeline | undefined;
   #queue = Promise.resolve();
@@ -75,13 +75,16 @@ export class LogTap implements LogObserver {
     this.#root = root;
     this.#onFailed = onFailed;
     this.#arrivals = new Arrivals(this.#commit);
-    this.#timer = setInterval(() => this.#flush(), FLUSH_MS).unref();
     source.log.observer = this;
   }
 
   /** The folder of the timeline that is being recorded. */
   get dir(): string | undefined {
     return this.#timeline?.dir;
+  }
+
+  get lastMark(): TimeMark | undefined {
+    return this.#timeline?.times.last;
   }
 
   get awaitsFirstEntry(): boolean {
@@ -153,10 +156,12 @@ export class LogTap implements LogObserver {
       msSinceCaughtUp === undefined ? undefined : nowMs - msSinceCaughtUp,
       nowMs,
     );
+    this.#flushSoon();
   }
 
   onCommit(index: number): void {
     this.#arrivals.commit(index, Date.now());
+    this.#flushSoon();
   }
 
   onSegment(segment: Segment): void {
@@ -171,7 +176,7 @@ export class LogTap implements LogObserver {
 
   onClose(): void {
     this.#isClosed = true;
-    clearInterval(this.#timer);
+    clearTimeout(this.#timer);
     this.stop();
   }
 
@@ -182,6 +187,16 @@ export class LogTap implements LogObserver {
   get #commit(): number {
     const { hardState, durableIndex } = this.source.log;
     return Math.min(hardState.commit, durableIndex);
+  }
+
+  /** Repeats while marks wait for their entries to be durable. */
+  #flushSoon(): void {
+    if (this.#isClosed || !this.#arrivals.hasMarks) return;
+    this.#timer ??= setTimeout(() => {
+      this.#timer = undefined;
+      this.#flush();
+      this.#flushSoon();
+    }, aligned(FLUSH_MS)).unref();
   }
 
   #flush(): void {

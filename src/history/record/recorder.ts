@@ -1,4 +1,4 @@
-import { rm } from 'node:fs/promises';
+import { readdir, rm } from 'node:fs/promises';
 import type { ErrorLog } from '../../base/errors/error-log.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -6,6 +6,7 @@ import { backoffMs } from '../../base/util/backoff.ts';
 import { freeBytes, makeDirectory, removeFile, syncDirectory } from '../../base/util/files.ts';
 import { startRepeating } from '../../base/util/pause.ts';
 import { formatBytes, formatSeconds } from '../../base/util/units.ts';
+import { unlessMissing } from '../../base/util/unless-missing.ts';
 import type { Expiry } from '../../storage/data-dir/running-time.ts';
 import { describeDamage } from '../replay/verify.ts';
 import { latestTimeMs } from '../store/future-times.ts';
@@ -32,7 +33,12 @@ import {
   sizeOf,
   type Usage,
 } from '../store/retention.ts';
-import { factsFile, type Mistake, withObservation } from '../store/source-facts.ts';
+import {
+  factsFile,
+  type Mistake,
+  type Observation,
+  withObservation,
+} from '../store/source-facts.ts';
 import type { Switchover } from '../store/switchover.ts';
 import { CLOCK_WAS_AHEAD, isInFuture } from '../store/time-marks.ts';
 import { BaseMaker } from './base-maker.ts';
@@ -41,6 +47,8 @@ import { type HistoryStatus, windowsOf } from './status.ts';
 import { Verifier } from './verifier.ts';
 
 const MAINTENANCE_MS = 1_000;
+/** How long a listing is reused while the current timeline gains no entry, and keeps its files. */
+const LISTING_MS = 10_000;
 /** A retry may cost the source a snapshot. */
 const BACKOFF = { firstMs: 5_000, maxMs: 30 * 60_000 };
 /** How often the source is asked for the time, while the history has times in the future. */
@@ -57,6 +65,8 @@ export interface RecorderOptions extends Limits {
   readonly errors: Pick<ErrorLog, 'report'>;
 }
 
+type Listing = Pick<Usage, 'timelines' | 'snapshotBytes'>;
+
 interface LatestBase {
   readonly base: BaseFile | undefined;
   readonly isNextDue: boolean;
@@ -65,7 +75,7 @@ interface LatestBase {
 }
 
 /**
- * Keeps the history of one process, across its roles and directions. Once a second it lists the
+ * Keeps the history of one process, across its roles and directions. Once a second it checks the
  * files, deletes what retention.ts says, and starts the bases and verifications that are due. It
  * reports its failures and retries, and never throws them at replication.
  */
@@ -77,6 +87,8 @@ export class HistoryRecorder {
   #taps: LogTap[] = [];
   #switchover: Switchover | undefined;
   #usage: Usage | undefined;
+  /** The current timeline's state when the files were last listed. */
+  #listed: { readonly state: string; readonly untilMs: number } | undefined;
   #failure: string | undefined;
   #failures = 0;
   #retryAtMs = 0;
@@ -210,14 +222,17 @@ export class HistoryRecorder {
 
   async #maintain(): Promise<void> {
     const { root } = this.#options;
-    await makeDirectory(root);
-    if (!this.#bases.isBusy) await rm(pathOf.work(root), { recursive: true, force: true });
     const tap = this.#tap?.isClosed === false ? this.#tap : undefined;
     await tap?.idle();
     // The list of files may be outdated if the timeline changes or a base is finished meanwhile.
     const dir = tap?.dir;
+    const unchanged = tap && (await this.#findUnchanged(tap));
+    if (unchanged === undefined) {
+      await makeDirectory(root);
+      if (!this.#bases.isBusy) await rm(pathOf.work(root), { recursive: true, force: true });
+    }
     const awaitsBase = this.#bases.isBusy || tap?.awaitsFirstEntry === true;
-    const usage = await this.#prune(awaitsBase);
+    const usage = await this.#prune(awaitsBase, unchanged);
     this.#verifier.startDueWork(usage.timelines);
     if (tap === undefined || tap.dir !== dir) return;
     const current = usage.timelines.find(each => each.dir === dir);
@@ -228,13 +243,37 @@ export class HistoryRecorder {
       else this.#failure = NOT_RECORDING;
       return;
     }
-    await storeFacts(current, tap);
+    if (unchanged === undefined) await storeFacts(current, tap);
     if (await this.#correctTimes(usage.timelines, tap)) return;
     if (awaitsBase || !this.#mayRetry) return;
     if (hasRoom || usage.timelines.some(hasSnapshot))
       this.#bases.startDueWork(usage, current, tap, this.#verifier.damage);
     else this.#failure = NOT_RECORDING;
-    if (!this.#bases.isBusy && current.bases.length > 0) this.#failure = undefined;
+    if (this.#bases.isBusy) this.#listed = undefined;
+    else if (current.bases.length > 0) this.#failure = undefined;
+  }
+
+  /** Returns the last listing, if only the time has advanced since. A new one takes dozens of system calls. */
+  async #findUnchanged(tap: LogTap): Promise<Listing | undefined> {
+    const [usage, listed, { dir, lastMark }] = [this.#usage, this.#listed, tap];
+    this.#listed = undefined;
+    if (!(usage && dir && lastMark) || this.#bases.isBusy || this.#failure) return undefined;
+    const names = await unlessMissing(readdir(dir));
+    const state = JSON.stringify([dir, lastMark.index, names, await observe(tap)]);
+    const isUnchanged = state === listed?.state && performance.now() < listed.untilMs;
+    this.#listed = isUnchanged ? listed : { state, untilMs: performance.now() + LISTING_MS };
+    if (!isUnchanged) return undefined;
+    const timelines = usage.timelines.map(each =>
+      each.dir === dir ? { ...each, endMs: Math.max(each.endMs, lastMark.timeMs) } : each,
+    );
+    return { timelines, snapshotBytes: usage.snapshotBytes };
+  }
+
+  async #list(): Promise<Listing> {
+    return {
+      timelines: await listTimelines(this.#options.root),
+      snapshotBytes: this.#tap ? await folderBytes(this.#tap.source.snapshots.dir) : 0,
+    };
   }
 
   /**
@@ -249,6 +288,7 @@ export class HistoryRecorder {
     const sourceMs = await this.#options.sourceTimeMs();
     if (sourceMs === undefined || !isInFuture(latestMs, sourceMs)) return false;
     await Promise.all([this.#bases.cancel(), this.#verifier.cancel()]);
+    this.#listed = undefined;
     await tap.lowerTimes(Math.max(Date.now(), sourceMs));
     this.#options.logger.warn(
       { latest: new Date(latestMs).toISOString() },
@@ -257,9 +297,9 @@ export class HistoryRecorder {
     return true;
   }
 
-  async #prune(awaitsBase: boolean): Promise<Usage> {
-    for (;;) {
-      const usage = await this.#measure();
+  async #prune(awaitsBase: boolean, unchanged: Listing | undefined): Promise<Usage> {
+    for (let listing = unchanged ?? (await this.#list()); ; listing = await this.#list()) {
+      const usage = await this.#measure(listing);
       const unused = usage.timelines.flatMap(each =>
         filesUpTo(each, firstIndexOf(each, awaitsBase)),
       );
@@ -278,9 +318,8 @@ export class HistoryRecorder {
     }
   }
 
-  async #measure(): Promise<Usage> {
+  async #measure({ timelines, snapshotBytes }: Listing): Promise<Usage> {
     const { root, expiry, retentionMs } = this.#options;
-    const timelines = await listTimelines(root);
     const files = timelines.flatMap(({ bases, received, segments, times }) => [
       ...bases,
       ...received,
@@ -291,7 +330,7 @@ export class HistoryRecorder {
       timelines,
       bytes: sizeOf(files),
       freeBytes: await freeBytes(root),
-      snapshotBytes: this.#tap ? await folderBytes(this.#tap.source.snapshots.dir) : 0,
+      snapshotBytes,
       lacksRoom: this.#lacksRoom,
       nowMs: Date.now(),
       cutoffMs: Math.min(expiry.cutoffMs(retentionMs), this.#keptAfterMs()),
@@ -343,14 +382,18 @@ async function storeFacts({ dir, bases, lastIndex }: TimelineFolder, tap: LogTap
   const file = factsFile(dir);
   const facts = await file.read();
   if (facts === undefined) throw new Error(`${file.path} is missing`);
-  const observation = {
-    firstIndex: bases[0]?.index ?? 0,
-    lastIndex,
+  const observation = { firstIndex: bases[0]?.index ?? 0, lastIndex, ...(await observe(tap)) };
+  await file.writeIfChanged(withObservation(facts, observation));
+  tap.mistakes.splice(0, observation.mistakes.length);
+}
+
+async function observe(
+  tap: LogTap,
+): Promise<Required<Omit<Observation, 'firstIndex' | 'lastIndex'>>> {
+  return {
     // Entries that arrive late may be from before an upgrade.
     versions: tap.isCurrent ? await tap.source.versions() : [],
     readings: tap.source.settled?.entries.readings ?? [],
     mistakes: [...tap.mistakes],
   };
-  await file.writeIfChanged(withObservation(facts, observation));
-  tap.mistakes.splice(0, observation.mistakes.length);
 }

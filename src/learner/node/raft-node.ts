@@ -154,7 +154,7 @@ export class RaftNode {
     this.#firstAppends.checkpointAcquired();
   }
 
-  /** Collects the uncommitted conf changes in the log, then starts ticking. */
+  /** Collects the uncommitted conf changes in the log. */
   async start(): Promise<void> {
     const { log } = this.#options;
     for (let next = this.#commit + 1; next <= log.lastIndex;) {
@@ -162,9 +162,6 @@ export class RaftNode {
       this.#trackConfChanges(entries);
       next += entries.length;
     }
-    this.#timer = setInterval(() => {
-      this.#handle(this.#options.learner.tick(this.#options.now()));
-    }, TICK_MS);
   }
 
   /**
@@ -249,7 +246,7 @@ export class RaftNode {
 
   /** Stops the timer and waits until everything written is durable. */
   async stop(): Promise<void> {
-    clearInterval(this.#timer);
+    clearTimeout(this.#timer);
     this.#isStopped = true;
     this.#syncNeeded.notify();
     this.#redactor.stop();
@@ -316,6 +313,16 @@ export class RaftNode {
       events.onCommit(ready.commit);
     }
     if (ready.needsSync) this.#sync();
+    this.#tickIfNeeded();
+  }
+
+  #tickIfNeeded(): void {
+    const { learner, now } = this.#options;
+    if (this.#isStopped || !learner.hasBufferedAppends) return;
+    this.#timer ??= setTimeout(() => {
+      this.#timer = undefined;
+      this.#handle(learner.tick(now()));
+    }, TICK_MS);
   }
 
   /** Runs one fsync at a time. Everything written in between shares the next one. */
@@ -371,7 +378,7 @@ export class RaftNode {
   #fail(error: unknown): void {
     if (this.#failed) return;
     this.#failed = true;
-    clearInterval(this.#timer);
+    clearTimeout(this.#timer);
     this.#options.events.onFailed(error);
   }
 }

@@ -4,6 +4,7 @@ import type { ErrorLog } from '../../base/errors/error-log.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Metrics } from '../../base/metrics.ts';
+import { aligned } from '../../base/util/pause.ts';
 import { NATURAL } from '../../base/util/stored-json.ts';
 import { Check, defaultCheckOptions } from '../../check/check.ts';
 import { type CheckReport, resultOf, STALE_MESSAGE } from '../../check/report.ts';
@@ -154,7 +155,7 @@ export class ScheduledCheck {
       for (;;) {
         dueMs = Math.min(dueMs, performance.now() + this.#recheckMs);
         while (!((performance.now() >= dueMs || this.#isRepaired) && isReplicating()))
-          await pause(POLL_MS);
+          await pause(aligned(POLL_MS));
         this.#repairedMs = undefined;
         await this.#checkOnce(signal);
         dueMs = performance.now() + intervalMs;

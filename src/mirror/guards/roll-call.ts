@@ -1,11 +1,11 @@
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
-import { renewOnce } from '../../client-apps/inherited-leases/renewer.ts';
 import { toSyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, fromByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
-import { pause, startInBackground, withTimeout } from '../../base/util/pause.ts';
+import { aligned, pause, startInBackground, withTimeout } from '../../base/util/pause.ts';
 import { checkpointKey } from '../../checkpoint/checkpoint.ts';
+import { renewOnce } from '../../client-apps/inherited-leases/renewer.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -60,7 +60,7 @@ async function poll(context: Context, sign: SignOfLife, signal: AbortSignal): Pr
   let delayMs = POLL_MS;
   while (!signal.aborted) {
     try {
-      await pause(delayMs, signal);
+      await pause(aligned(delayMs), signal);
       clusterId ??= await context.config.dataDir.clusterId();
       if (clusterId === undefined) continue;
       client ??= await destinationCluster(context).connect();

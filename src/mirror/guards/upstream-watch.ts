@@ -6,7 +6,7 @@ import {
   utf8ToByteString,
 } from '../../base/model/bytes.ts';
 import type { Change, StateReader } from '../../base/model/changes.ts';
-import { pause } from '../../base/util/pause.ts';
+import { aligned, pause } from '../../base/util/pause.ts';
 import { tryDecodeCheckpoint } from '../../checkpoint/checkpoint.ts';
 import {
   checkpointsAmong,
@@ -98,7 +98,7 @@ export class UpstreamWatch {
       loopSinceMs = loop === undefined ? Number.POSITIVE_INFINITY : Math.min(loopSinceMs, nowMs);
       const graceMs = this.#hasCausedLoop ? 0 : LOOP_GRACE_MS;
       if (loop !== undefined && nowMs - loopSinceMs >= graceMs) return loop;
-      await pause(CHECK_INTERVAL_MS, signal);
+      await pause(aligned(CHECK_INTERVAL_MS), signal);
     }
   }
 

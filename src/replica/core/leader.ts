@@ -33,7 +33,9 @@ import type {
  * etcd's default heartbeat interval. A member starts an election after ten intervals without a
  * heartbeat.
  */
-const HEARTBEAT_MS = 100;
+export const HEARTBEAT_MS = 100;
+/** A tick that follows a late one comes a little early, and must still send its heartbeats. */
+const TICK_JITTER_MS = 40;
 
 /**
  * The raft leader of the standby, which replicates the source's log to the real members (the
@@ -516,7 +518,7 @@ export class Leader {
    */
   tick(nowMs: number, withholdHeartbeats = false): LeaderReady {
     if (!this.#isLeading) this.#campaign(nowMs);
-    else if (nowMs - this.#heartbeatMs >= HEARTBEAT_MS) {
+    else if (nowMs - this.#heartbeatMs >= HEARTBEAT_MS - TICK_JITTER_MS) {
       this.#heartbeatMs = nowMs;
       this.#followers.tick(nowMs, withholdHeartbeats);
     }

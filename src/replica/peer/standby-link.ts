@@ -3,6 +3,7 @@ import { Connections } from '../../base/http/connections.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
+import { startTicking, type Ticker } from '../../base/util/pause.ts';
 import type { Message } from '../../etcd/wire/types.ts';
 import { inOrderOf } from '../../learner/membership/source-members.ts';
 import type { AllowedPeers } from '../../transport/allowed-peers.ts';
@@ -71,7 +72,7 @@ export class StandbyLink {
   /** One stream from each member to each virtual member that does not lead. */
   readonly #idleStreams = new Set<ServedStream>();
   #redialTimer: NodeJS.Timeout | undefined;
-  #steeringTimer: NodeJS.Timeout | undefined;
+  #steeringTimer: Ticker | undefined;
   #cluster: StandbyCluster;
   #isDialed = false;
   #isStopped = false;
@@ -181,9 +182,9 @@ export class StandbyLink {
     void this.versions.run();
     for (const link of this.links.values()) link.start();
     this.scheduleRedial();
-    this.#steeringTimer = setInterval(() => {
+    this.#steeringTimer = startTicking(() => {
       for (const link of this.links.values()) if (link instanceof MemberLink) link.steer();
-    }, STEERING_INTERVAL_MS).unref();
+    }, STEERING_INTERVAL_MS);
     this.#dialTimer = setTimeout(() => {
       if (!(this.#isDialed || this.#options.isLeaderElsewhere)) this.#options.events.onNotDialed();
     }, FIRST_DIAL_TIMEOUT_MS);
@@ -204,7 +205,7 @@ export class StandbyLink {
     this.#isStopped = true;
     clearTimeout(this.#dialTimer);
     clearTimeout(this.#redialTimer);
-    clearInterval(this.#steeringTimer);
+    this.#steeringTimer?.stop();
     this.versions.stop();
     for (const link of this.links.values()) link.stop();
     await this.#server.close();

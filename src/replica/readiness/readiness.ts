@@ -8,11 +8,11 @@ import { repeat } from '../../base/util/pause.ts';
 import { retryFileAccess } from '../../base/util/retry.ts';
 import type { Majority } from '../../clusters/majority/majority.ts';
 import type { RunContext } from '../../config/context.ts';
-import { type CheckResult, FOUND_BY_CHECK } from '../../status/check-result.ts';
 import { LOGIN_RETRY_MS } from '../../etcd/client/auth-token.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { paceOf } from '../../etcd/paging/pace.ts';
+import { type CheckResult, FOUND_BY_CHECK } from '../../status/check-result.ts';
 import type { Leader } from '../core/leader.ts';
 import {
   assessMembers,
@@ -284,7 +284,7 @@ export class Readiness {
     // Without a leader, the check matters only as a warning in a failover.
     if (checkable.length === 0 && !this.#parts.node.isWithholdingHeartbeats) return;
     const isSettling = this.#problems.length > 0 && nowMs - this.#checkable.sinceMs < SETTLE_MS;
-    if (!(hasChanged || isSettling) && nowMs - this.#checkedMs < CHECK_MS) return;
+    if (!(hasChanged || isSettling) && nowMs - this.#checkedMs <= CHECK_MS - TICK_MS) return;
     const reports = await this.#inspect();
     if (this.#parts.signal.aborted) return;
     const doAllApply =

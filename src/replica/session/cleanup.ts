@@ -1,3 +1,4 @@
+import { startTicking, type Ticker } from '../../base/util/pause.ts';
 import type { Leader } from '../core/leader.ts';
 import { lastUnneeded, type Needs, type Pressure, pressureOn } from '../core/retention.ts';
 import type { SnapshotSupply, SnapshotSupplyOptions } from '../seeding/snapshot-supply.ts';
@@ -26,7 +27,7 @@ export class Cleanup {
   readonly #options: CleanupOptions;
   readonly #leader: Leader;
   readonly #host: CleanupHost;
-  #timer: NodeJS.Timeout | undefined;
+  #ticker: Ticker | undefined;
   #isBusy = false;
   #snapshotNeededMs = performance.now();
   #lastCommit = { index: 0, atMs: performance.now() };
@@ -38,13 +39,13 @@ export class Cleanup {
   }
 
   start(): void {
-    this.#timer ??= setInterval(() => void this.#cleanUp(), CLEANUP_MS);
+    this.#ticker ??= startTicking(() => void this.#cleanUp(), CLEANUP_MS);
     void this.#cleanUp();
   }
 
   stop(): void {
-    clearInterval(this.#timer);
-    this.#timer = undefined;
+    this.#ticker?.stop();
+    this.#ticker = undefined;
   }
 
   async #cleanUp(): Promise<void> {
@@ -54,7 +55,7 @@ export class Cleanup {
     try {
       await log.fitToDisk();
       // Keep everything once replication has ended: no new snapshot of the source can be taken.
-      if (this.#timer === undefined || this.#leader.hasEndedReplication) return;
+      if (this.#ticker === undefined || this.#leader.hasEndedReplication) return;
       if (this.#host.keepsBase?.()) return;
       const nowMs = performance.now();
       const usage = pressureOn(log, maxLogBytes);

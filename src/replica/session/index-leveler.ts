@@ -1,7 +1,7 @@
 import { errorText } from '../../base/errors/errors.ts';
 import { GATEWAY_USER, ROOT } from '../../base/model/auth.ts';
 import { compareBytes, EMPTY_BYTES } from '../../base/model/bytes.ts';
-import { repeat, withTimeout } from '../../base/util/pause.ts';
+import { pause, repeat, withTimeout } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import { isRequestOf, requestId } from '../../learner/membership/request-id.ts';
@@ -15,7 +15,8 @@ import type { Forwarder } from '../requests/forwarder.ts';
 import type { StandbyNode } from './standby-node.ts';
 
 /** The pause between batches, which limits the load on either cluster. */
-const TICK_MS = 50;
+const BATCH_PAUSE_MS = 50;
+const POLL_MS = 100;
 /** A batch that is not committed by then counts as lost. */
 const BATCH_TIMEOUT_MS = 2_000;
 const READ_BYTES = 1024 * 1024;
@@ -89,7 +90,12 @@ export class IndexLeveler {
 
   /** Levels the indexes until the session ends. Never rejects. */
   async run(): Promise<void> {
-    await repeat(() => this.#tick(), TICK_MS, this.#parts.signal);
+    const { signal } = this.#parts;
+    const level = async (): Promise<void> => {
+      while (!signal.aborted && (await this.#padIfNeeded()))
+        await pause(BATCH_PAUSE_MS, signal).catch(() => undefined);
+    };
+    await repeat(level, POLL_MS, signal);
   }
 
   get #ownUser(): string | undefined {
@@ -105,18 +111,19 @@ export class IndexLeveler {
     return true;
   }
 
-  async #tick(): Promise<void> {
+  async #padIfNeeded(): Promise<boolean> {
     const { node, forwarder } = this.#parts;
     const { indexes, members, hasRoom } = node.leader;
     for (const { id, state } of members) if (state === 'away') this.#inspected.delete(id);
-    if (indexes === undefined || !hasRoom) return;
+    if (indexes === undefined || !hasRoom) return false;
     // Padding must not compete with the steps of a switchover for which clients are waiting.
-    if (node.requests.isHoldingWrites || !forwarder.canPropose) return;
+    if (node.requests.isHoldingWrites || !forwarder.canPropose) return false;
     const padding = this.#gap.next(indexes, performance.now());
-    if (padding === undefined) return;
+    if (padding === undefined) return false;
     this.#context.logger.debug(padding, 'levelling the raft indexes');
     if (padding.at === 'source') await this.#padSource(padding.count);
     else await this.#padStandby(padding.count);
+    return true;
   }
 
   async #padStandby(count: number): Promise<void> {

@@ -1,7 +1,7 @@
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { isVirtual } from '../../base/model/virtual-members.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
-import { untilAborted } from '../../base/util/pause.ts';
+import { startTicking, untilAborted } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { retry } from '../../base/util/retry.ts';
 import { votersAmong } from '../../clusters/overwrite/listed-learner.ts';
@@ -16,7 +16,7 @@ import { SourceVoters } from '../../storage/data-dir/source-voters.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import { PeerHttp } from '../../transport/peer-http.ts';
-import { findErasedPromotion } from '../virtual-members/removed-ids.ts';
+import type { LeaderRecord } from '../core/types.ts';
 import { withLearnerMark } from '../member-lists/learner-mark.ts';
 import { promotedElsewhere } from '../member-lists/promotion-mark.ts';
 import {
@@ -26,7 +26,6 @@ import {
   serversOf,
 } from '../member-lists/standby-cluster.ts';
 import { clusterVersionRequest } from '../member-lists/versions.ts';
-import type { LeaderRecord } from '../core/types.ts';
 import { FAST_POLL_MS, type StandbyMembers } from '../observe/standby-members.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
 import type { StandbyConnection } from '../peer/standby-connection.ts';
@@ -42,6 +41,7 @@ import type { Seeder } from '../seeding/seeder.ts';
 import { measureRoundTrips, SiteLocator } from '../seeding/site-locator.ts';
 import type { SnapshotSender } from '../seeding/snapshot-sender.ts';
 import type { WatchReset } from '../seeding/watch-reset.ts';
+import { findErasedPromotion } from '../virtual-members/removed-ids.ts';
 import type { CommitGate } from './commit-gate.ts';
 import { compareHashes } from './compare-hashes.ts';
 import { DirectWrites, isClientWrite } from './direct-writes.ts';
@@ -364,8 +364,8 @@ export class ReplicaSession {
     const { signal, isOffline, beforeSource } = this.options;
     let hashChecks: Promise<void> | undefined;
     const versionTimer = setInterval(() => this.#versions.check(), VERSION_CHECK_MS);
-    const membershipTimer = setInterval(() => this.#pollMembership(), FAST_POLL_MS);
-    const scanTimer = setInterval(() => void this.#scanForWrites(), WRITE_SCAN_MS);
+    const membershipTimer = startTicking(() => this.#pollMembership(), FAST_POLL_MS);
+    const scanTimer = startTicking(() => void this.#scanForWrites(), WRITE_SCAN_MS);
     try {
       const what = "read the standby's etcd version";
       await retry(() => this.standby.start(), { logger, signal, what });
@@ -384,8 +384,8 @@ export class ReplicaSession {
       await untilAborted(this.#signal);
     } finally {
       clearInterval(versionTimer);
-      clearInterval(membershipTimer);
-      clearInterval(scanTimer);
+      membershipTimer.stop();
+      scanTimer.stop();
       this.#end.abort();
       this.node.stop();
       await hashChecks;

@@ -1,7 +1,8 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { Condition } from '../../base/util/condition.ts';
+import { startTicking, type Ticker } from '../../base/util/pause.ts';
 import { EntryType, type Message, MessageType } from '../../etcd/wire/types.ts';
-import { Leader } from '../core/leader.ts';
+import { HEARTBEAT_MS, Leader } from '../core/leader.ts';
 import { FIRST_RETRY_MS, LeadershipTransfer } from '../core/leadership-transfer.ts';
 import { isAddedBy } from '../core/member-change.ts';
 import { ReadResponses } from '../core/read-responses.ts';
@@ -91,7 +92,7 @@ export class StandbyNode {
   readonly #sendingTo = new Set<bigint>();
   readonly #readResponses = new ReadResponses();
   #isFetchingSourceCommit = false;
-  #timer: NodeJS.Timeout | undefined;
+  #timer: Ticker | undefined;
   #hasFailed = false;
   #isClaimRefused = false;
   #hasYielded = false;
@@ -144,13 +145,16 @@ export class StandbyNode {
   }
 
   start(): void {
-    this.#timer ??= setInterval(() => this.#tick(), TICK_MS);
+    this.#timer ??= startTicking(
+      () => this.#tick(),
+      () => this.#tickMs,
+    );
     this.#cleanup.start();
     this.#continueCampaign();
   }
 
   stop(): void {
-    clearInterval(this.#timer);
+    this.#timer?.stop();
     this.#cleanup.stop();
     this.#timer = undefined;
   }
@@ -340,8 +344,8 @@ export class StandbyNode {
       'transferring leadership to a standby member',
     );
     if (this.#timer !== undefined) {
-      clearInterval(this.#timer);
-      this.#timer = setInterval(() => this.#tick(), FIRST_RETRY_MS);
+      this.#timer.stop();
+      this.#timer = startTicking(() => this.#tick(), FIRST_RETRY_MS);
     }
     this.#tick();
   }
@@ -363,6 +367,13 @@ export class StandbyNode {
   #continueCampaign(): void {
     const isCampaigning = !this.leader.isLeading && this.#leadershipTransfer === undefined;
     if (isCampaigning && this.#timer !== undefined) this.#tick();
+  }
+
+  /** Elections and operations keep clients waiting. Otherwise only heartbeats are due. */
+  get #tickMs(): number {
+    const { isLeading, hasEndedReplication } = this.leader;
+    const isSteady = isLeading && !hasEndedReplication && !this.requests.isHoldingWrites;
+    return isSteady ? HEARTBEAT_MS : TICK_MS;
   }
 
   #tick(): void {

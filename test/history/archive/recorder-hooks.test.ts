@@ -1,4 +1,4 @@
-import { renameSync } from 'node:fs';
+import { renameSync, rmSync } from 'node:fs';
 import { expect, test, vi } from 'vitest';
 import type { Logger } from '../../../src/base/logger.ts';
 import { HistoryRecorder } from '../../../src/history/record/recorder.ts';
@@ -59,4 +59,24 @@ test('a snapshot is downloaded on request, and only then', async () => {
   await recorder.downloadBase(signal);
   expect(download).toHaveBeenCalledOnce();
   expect(recording.failures).toEqual([]);
+});
+
+test('at rest the window still grows, and a deleted base is noticed', async () => {
+  await using recording = await new Recording().open();
+  await recording.append([put('a')]);
+  await recording.close();
+  const { tap } = await recording.open();
+  if (tap === undefined) throw new Error('the log has no tap');
+  tap.onClose();
+  await tap.idle();
+
+  const recorder = recorderOf(recording);
+  const download = vi.fn(async () => undefined);
+  recorder.record({ ...tap.source, download });
+  using _contact = setInterval(() => recorder.noteContact(0), 100);
+  await using _running = recorder.start();
+  const ends = new Set<string | undefined>();
+  await until(() => ends.add(recorder.status?.windows[0]?.to).size > 3, 'a growing window');
+  for (const { path } of (await recording.folder()).bases) rmSync(path);
+  await until(() => download.mock.calls.length > 0, 'the download of a new base');
 });

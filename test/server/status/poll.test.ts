@@ -43,3 +43,15 @@ test('repeats a rejected login rarely, and reports it meanwhile', async () => {
   await vi.advanceTimersByTimeAsync(20_000);
   expect([poll.result, read.mock.calls.length]).toEqual([{ error }, 1]);
 });
+
+test('a check that takes some time is still repeated within its interval', async () => {
+  useFakeClock();
+  const startsMs: number[] = [];
+  const read = (): Promise<void> => {
+    startsMs.push(performance.now());
+    return new Promise(resolve => setTimeout(resolve, 20));
+  };
+  await using _ = new Poll({ subject: () => '', read, intervalMs: 2_000 }).start();
+  await vi.advanceTimersByTimeAsync(5_000);
+  expect(startsMs).toEqual([0, 2_000, 4_000]);
+});

@@ -94,6 +94,8 @@ export class LeaseKeeper {
   readonly #tooShort = new Set<bigint>();
   /** Leases that `renew` is waiting for. */
   #awaited = new Set<bigint>();
+  #isRenewing = false;
+  /** Runs only while there are leases to renew. */
   #timer: NodeJS.Timeout | undefined;
   /** undefined unless the destination is shared. `scope` tells which keys are this pair's. */
   #shared: { readonly scope: LeaseScope; readonly leases: SharedLeases } | undefined;
@@ -178,7 +180,8 @@ export class LeaseKeeper {
 
   /** Starts sending keepalives. */
   start(): void {
-    this.#timer ??= setInterval(() => this.#tick(), TICK_MS);
+    this.#isRenewing = true;
+    this.#updateTimer();
   }
 
   /**
@@ -186,8 +189,8 @@ export class LeaseKeeper {
    * itself while they are open.
    */
   pause(): void {
-    clearInterval(this.#timer);
-    this.#timer = undefined;
+    this.#isRenewing = false;
+    this.#updateTimer();
     this.#streams.restart();
   }
 
@@ -213,7 +216,8 @@ export class LeaseKeeper {
   }
 
   stop(): void {
-    clearInterval(this.#timer);
+    this.#isRenewing = false;
+    this.#updateTimer();
     this.#streams.stop();
   }
 
@@ -389,11 +393,13 @@ export class LeaseKeeper {
     this.#tooShort.delete(id);
     if (this.#ttls.size === 0) this.#shortestTtl = Number.POSITIVE_INFINITY;
     this.#wheel.remove(id);
+    this.#updateTimer();
   }
 
   #setTtl(id: bigint, ttl: number): void {
     this.onTracked?.(id);
     this.#ttls.set(id, ttl);
+    this.#updateTimer();
     this.#renewedMs.set(id, nowMs());
     this.#shortestTtl = Math.min(this.#shortestTtl, ttl);
   }
@@ -454,8 +460,16 @@ export class LeaseKeeper {
     return destinationTtl(sourceTtl, this.#floorSeconds);
   }
 
+  #updateTimer(): void {
+    if (this.#isRenewing && this.#ttls.size > 0) {
+      this.#timer ??= setInterval(() => this.#tick(), TICK_MS);
+    } else {
+      clearInterval(this.#timer);
+      this.#timer = undefined;
+    }
+  }
+
   #tick(): void {
-    if (this.#ttls.size === 0) return;
     const now = nowMs();
     const stallMs = Math.max(MIN_STALL_MS, Math.min(STALL_MS, intervalMs(this.#shortestTtl)));
     this.#streams.maintain(stallMs, intervalMs(this.#shortestTtl) * STREAM_LIFETIME_FRACTION);

@@ -2,6 +2,7 @@ import type { ErrorLog } from '../../../base/errors/error-log.ts';
 import { errorText } from '../../../base/errors/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { type PathProbe, probePaths } from '../../../base/net/black-hole.ts';
+import { startTicking } from '../../../base/util/pause.ts';
 import type { Phase } from '../../../status/phase.ts';
 import type { Status } from '../status.ts';
 
@@ -39,8 +40,8 @@ export class BlackHoleWatch {
 
   /** Probes until the signal is aborted. */
   start(signal: AbortSignal): void {
-    const timer = setInterval(() => void this.#check(signal), CHECK_MS).unref();
-    signal.addEventListener('abort', () => clearInterval(timer));
+    const ticker = startTicking(() => void this.#check(signal), CHECK_MS);
+    signal.addEventListener('abort', ticker.stop);
   }
 
   /** Never rejects. */

@@ -2,6 +2,7 @@ import { errorText } from '../../../base/errors/errors.ts';
 import { WarningThrottle } from '../../../base/errors/warning-throttle.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { KnownAddresses, Resolver } from '../../../base/net/resolver.ts';
+import { startTicking } from '../../../base/util/pause.ts';
 import { SerialQueue } from '../../../base/util/serial-queue.ts';
 import { describeNameProblem } from '../../../status/dns-status.ts';
 import type { AtomicFile } from '../../../storage/data-dir/atomic-file.ts';
@@ -54,10 +55,10 @@ export async function watchNames(options: NameWatchOptions): Promise<AsyncDispos
   const subscription = resolver.onChange(onChange);
   // Look-ups may have ended before the directory was locked.
   if (Object.keys(resolver.known).length > 0) onChange();
-  const timer = setInterval(() => void refreshIfDue(), POLL_MS).unref();
+  const ticker = startTicking(() => void refreshIfDue(), POLL_MS);
   return {
     async [Symbol.asyncDispose]() {
-      clearInterval(timer);
+      ticker.stop();
       subscription[Symbol.dispose]();
       await writes.idle();
     },

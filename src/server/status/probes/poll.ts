@@ -56,7 +56,7 @@ export class Poll<T> {
       this.#last = undefined;
       release?.();
     }
-    if (subject === undefined || performance.now() < (this.#last?.dueMs ?? 0)) return;
+    if (subject === undefined || performance.now() <= (this.#last?.dueMs ?? -1)) return;
     const result: PollResult<T> = await orAborted(read(subject, signal), signal).then(
       value => ({ value }),
       (error: unknown) => ({ error: toOperationError(error) }),
@@ -64,6 +64,7 @@ export class Poll<T> {
     if (signal.aborted) return;
     if (result.error !== undefined) release?.();
     const delayMs = result.error?.code === 'DEST_UNAUTHORISED' ? LOGIN_RETRY_MS : intervalMs;
-    this.#last = { subject, result, dueMs: performance.now() + delayMs };
+    // The first tick after this time is the last one within the delay.
+    this.#last = { subject, result, dueMs: performance.now() + delayMs - TICK_MS };
   }
 }

@@ -1,5 +1,6 @@
 import type { ErrorLog } from '../../../base/errors/error-log.ts';
 import type { Logger } from '../../../base/logger.ts';
+import { startTicking } from '../../../base/util/pause.ts';
 import { type Stall, StallDetector, type StallSample, stallError } from './stall.ts';
 
 const SAMPLE_MS = 1_000;
@@ -23,8 +24,8 @@ export class StallMonitor {
 
   /** Samples until the signal is aborted. */
   start(signal: AbortSignal): void {
-    const timer = setInterval(() => this.#check(), SAMPLE_MS).unref();
-    signal.addEventListener('abort', () => clearInterval(timer));
+    const ticker = startTicking(() => this.#check(), SAMPLE_MS);
+    signal.addEventListener('abort', ticker.stop);
   }
 
   #check(): void {
