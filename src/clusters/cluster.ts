@@ -22,8 +22,11 @@ import { isPromotedFrom } from './primary/destination-failover.ts';
 import { OtherPairsReader } from './primary/other-pairs.ts';
 import { Selector } from './selector.ts';
 
+/** For a client that makes small requests all day. With grpc-js, those are most of an idle service's work. */
+export const POLLING = { usesHttp2: true, waitsForLeader: true, compression: undefined } as const;
+
 export interface ConnectOptions
-  extends Pick<EtcdClientOptions, 'deadlineMs' | 'gate' | 'ownPrefix' | 'usesHttp2'> {
+  extends Pick<EtcdClientOptions, 'deadlineMs' | 'gate' | 'ownPrefix' | keyof typeof POLLING> {
   /** Limits the client to these members. */
   readonly endpoints?: readonly string[];
   /**

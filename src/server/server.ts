@@ -54,6 +54,7 @@ import { VerdictTracker, withoutCommand } from './status/verdict/verdict.ts';
  */
 
 const SAMPLE_MS = 1_000;
+const RECENT_MS = 20;
 /** As long as the spot check may take. */
 const REFRESH_MS = 3_000;
 
@@ -80,6 +81,7 @@ export class Server<M extends Mode = Mode> {
   readonly #endpoints = new EndpointWatch();
   readonly #verdicts = new VerdictTracker();
   readonly #replicated = new ReplicatedTime();
+  #recent: { readonly facts: Status; readonly atMs: number } | undefined;
 
   /** @param host a command prints the error that ends its operation, so that is not also logged */
   constructor(
@@ -93,7 +95,8 @@ export class Server<M extends Mode = Mode> {
     const currentConfig = async () => (await this.mode.currentConfig?.()) ?? config;
     const status = (): AssessedStatus => this.status();
     const facts = (): Status => this.#facts();
-    const members = (): readonly string[] => facts().source.peers.map(({ url }) => url);
+    const recentFacts = (): Status => this.#recentFacts();
+    const members = (): readonly string[] => recentFacts().source.peers.map(({ url }) => url);
     this.#shell = new Shell(context, {
       currentConfig,
       members,
@@ -135,9 +138,9 @@ export class Server<M extends Mode = Mode> {
       openDestination,
       readPromotion,
     });
-    this.#clients = new ClientWatch(this.#context, { facts, currentConfig });
+    this.#clients = new ClientWatch(this.#context, { facts: recentFacts, currentConfig });
     this.#clientPorts = new ClientPortWatch(this.#context, currentConfig);
-    this.#loss = new LossWatch(this.#context, { facts, currentConfig });
+    this.#loss = new LossWatch(this.#context, { facts: recentFacts, currentConfig });
     this.#shell.http.add(
       ...promotionRoutes(promotions, () => this.#promotionOptions(this.mode.status())),
       ...this.#operationEndpoints.map(routeOf),
@@ -325,6 +328,14 @@ export class Server<M extends Mode = Mode> {
     };
   }
 
+  /** For the polls, which wake together, and would each build the same facts. */
+  #recentFacts(): Status {
+    const atMs = performance.now();
+    if (this.#recent === undefined || atMs - this.#recent.atMs > RECENT_MS)
+      this.#recent = { facts: this.#facts(), atMs };
+    return this.#recent.facts;
+  }
+
   #pairFacts(): PairFacts {
     const facts = this.#facts();
     const situation = pairSituationOf(facts, this.mode.reversals);
@@ -334,7 +345,7 @@ export class Server<M extends Mode = Mode> {
 
   /** The one timer that drives the polls of an outage, the history and the log. */
   #sample(): void {
-    const facts = this.#facts();
+    const facts = this.#recentFacts();
     this.#clientPorts.sample(facts);
     this.#loss.sample(Date.now());
     this.#clients.sample(facts, Date.now());

@@ -16,8 +16,8 @@ import type { PeerMember, PeerResponse, TransportIdentity } from './types.ts';
 
 /** Timeout for a short request. For a stream it covers only connecting and the response headers. */
 const DIAL_TIMEOUT_MS = 5_000;
-/** Below the 5 s after which a member's peer port drops idle connections. */
-const IDLE_MS = 3_000;
+/** Outlasts the pause between two polls, but not the 5 s after which a member drops an idle connection. */
+const IDLE_MS = 4_200;
 const UPLOAD_IDLE_MS = 60_000;
 /** A member syncs an upload to disk in silence before it responds. This allows for 5 MB/s. */
 const MIN_SYNCED_BYTES_PER_MS = 5_000;

@@ -6,7 +6,7 @@ import { withTimeout } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
 import { LOGIN_RETRY_MS } from '../../etcd/client/auth-token.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { type Cluster, destinationCluster, sourceCluster } from '../cluster.ts';
+import { type Cluster, destinationCluster, POLLING, sourceCluster } from '../cluster.ts';
 import type { ClusterView } from './decide.ts';
 import { readClusterView } from './read.ts';
 import type { PrimaryRecord } from './record.ts';
@@ -115,6 +115,6 @@ export class PairAccess implements Disposable {
 }
 
 async function connect(cluster: Cluster): Promise<Connection> {
-  const client = await cluster.connect();
+  const client = await cluster.connect(POLLING);
   return { client, [Symbol.dispose]: () => client.close() };
 }

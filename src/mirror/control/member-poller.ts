@@ -3,7 +3,12 @@ import { isUnreachable } from '../../base/errors/error-codes.ts';
 import { errorText, toSyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { repeat } from '../../base/util/pause.ts';
-import { type Cluster, destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
+import {
+  type Cluster,
+  destinationCluster,
+  POLLING,
+  sourceCluster,
+} from '../../clusters/cluster.ts';
 import { ownEndpoints } from '../../clusters/identity.ts';
 import type { Context } from '../../config/context.ts';
 import type { AlarmName } from '../../etcd/alarms.ts';
@@ -145,7 +150,11 @@ export class MemberPoller {
     const endpoint = this.#endpoints.getOrInsert(url, {});
     if (performance.now() < (endpoint.retryAtMs ?? 0)) return;
     try {
-      endpoint.client ??= await cluster.connect({ endpoints: [url], deadlineMs: DEADLINE_MS });
+      endpoint.client ??= await cluster.connect({
+        ...POLLING,
+        endpoints: [url],
+        deadlineMs: DEADLINE_MS,
+      });
       endpoint.client.requiresLeader = false;
       const view = await orAborted(viewOf(endpoint.client), signal);
       // A cluster that has replaced the known one gives its names only once it is replicated.

@@ -6,7 +6,7 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import { aligned, pause, startInBackground, withTimeout } from '../../base/util/pause.ts';
 import { checkpointKey } from '../../checkpoint/checkpoint.ts';
 import { renewOnce } from '../../client-apps/inherited-leases/renewer.ts';
-import { destinationCluster } from '../../clusters/cluster.ts';
+import { destinationCluster, POLLING } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toBigInt } from '../../etcd/client/int64.ts';
@@ -63,7 +63,7 @@ async function poll(context: Context, sign: SignOfLife, signal: AbortSignal): Pr
       await pause(aligned(delayMs), signal);
       clusterId ??= await context.config.dataDir.clusterId();
       if (clusterId === undefined) continue;
-      client ??= await destinationCluster(context).connect();
+      client ??= await destinationCluster(context).connect(POLLING);
       const key = checkpointKey(utf8ToByteString(context.config.checkpointPrefix), clusterId);
       await orAborted(answer(client, key, context), signal);
       delayMs = POLL_MS;

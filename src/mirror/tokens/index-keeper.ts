@@ -5,7 +5,7 @@ import {
   readRaftIndex,
 } from '../../client-apps/survey/tokens.ts';
 import { RateLimiter } from '../../base/util/rate-limiter.ts';
-import { destinationCluster } from '../../clusters/cluster.ts';
+import { destinationCluster, POLLING } from '../../clusters/cluster.ts';
 import type { OpenDestination, PairAccess } from '../../clusters/primary/pair-access.ts';
 import { PairPoller } from '../../clusters/primary/pair-poller.ts';
 import type { Context } from '../../config/context.ts';
@@ -50,7 +50,7 @@ export function entriesToAdd(duty: IndexDuty | undefined, gap: number, lateEntri
 
 const openStandby: OpenDestination = async context => {
   const standby = destinationCluster(context);
-  const client = await standby.connect({ clusterId: await standby.storedId() });
+  const client = await standby.connect({ ...POLLING, clusterId: await standby.storedId() });
   return { client, [Symbol.dispose]: () => client.close() };
 };
 
