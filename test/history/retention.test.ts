@@ -175,7 +175,7 @@ test('the disk needs room for the bases and the writes that are still to come', 
 
 test('a snapshot is imported once the standby has it, or should long have it', () => {
   const received = { ...file(1), bytes: 3e9, isShared: true, timeMs: 0 };
-  expect(isImportDue(received, 60_000)).toBe(false);
+  expect(isImportDue(received, 20_000)).toBe(false);
   expect(isImportDue({ ...received, isShared: false }, 60_000)).toBe(true);
   expect(isImportDue(received, 600_000)).toBe(true);
   expect(isImportDue(received, -600_000)).toBe(true);

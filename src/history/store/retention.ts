@@ -183,13 +183,13 @@ export function isBaseDue(
   );
 }
 
-/** A standby is seeded faster than this, unless something is wrong with it. */
-const MIN_SEEDED_BYTES_PER_MS = 30_000;
+/** A seeding that takes longer than this rate needs is waiting for the link or the standby. */
+const SEEDED_BYTES_PER_MS = 120_000;
 
 /**
  * A received snapshot has a second link while the standby is seeded from it. Copying it then would
- * take CPU and disk from the seeding, so the import waits, but not for a standby that is down.
+ * take CPU and disk from the seeding, so the import waits for as long as that has work to do here.
  */
 export function isImportDue({ isShared, bytes, timeMs }: ReceivedFile, nowMs: number): boolean {
-  return !isShared || Math.abs(nowMs - timeMs) >= bytes / MIN_SEEDED_BYTES_PER_MS;
+  return !isShared || Math.abs(nowMs - timeMs) >= bytes / SEEDED_BYTES_PER_MS;
 }
