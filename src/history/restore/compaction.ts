@@ -1,4 +1,5 @@
 import { crc32 } from 'node:zlib';
+import { sliceToByteString } from '../../base/model/bytes.ts';
 import { startTask } from '../../base/tasks.ts';
 import type { Direction } from '../../etcd/bbolt/database.ts';
 import type { Element } from '../../etcd/bbolt/database-writer.ts';
@@ -174,7 +175,7 @@ function rowAt({ path }: SnapshotFile, leaf: Page, index: number): Row {
     keySize,
     valueSize: leaf.valueSize(index),
     revision: mainRevision(bytes, start, keySize),
-    key: fields === undefined ? '' : bytes.toString('latin1', fields.keyStart, fields.keyEnd),
+    key: fields === undefined ? '' : sliceToByteString(bytes, fields.keyStart, fields.keyEnd),
     lease: fields?.lease ?? 0n,
     isCreation: fields?.version === 1 && !isTombstone(keySize),
   };

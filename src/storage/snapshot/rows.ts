@@ -1,4 +1,4 @@
-import type { ByteString } from '../../base/model/bytes.ts';
+import { type ByteString, sliceToByteString } from '../../base/model/bytes.ts';
 import type { KeyRecord, LeaseRecord } from '../../base/model/changes.ts';
 import { snapshotDamaged } from '../../etcd/bbolt/errors.ts';
 import type { Page } from '../../etcd/bbolt/page.ts';
@@ -33,7 +33,7 @@ export function decodeRow(
   if (row === undefined) return undefined;
   const { bytes } = leaf;
   const { keyStart, keyEnd, createRevision, modRevision, version, lease } = row;
-  const key = bytes.toString('latin1', keyStart, keyEnd) as ByteString;
+  const key = sliceToByteString(bytes, keyStart, keyEnd);
   const revision = mainRevision(bytes, leaf.keyStart(index), leaf.keySize(index));
   if (filter?.(key, lease, revision) === false) return undefined;
   if (isTombstone(leaf.keySize(index))) return { key, revision, record: undefined };
