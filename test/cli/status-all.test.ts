@@ -132,6 +132,20 @@ test('a row says if its file no longer fits the service or its gateway is down, 
   ]);
 });
 
+test('a gateway that hangs is to be restarted, and its folder kept', async () => {
+  const { status, add } = await newHost();
+  const { dataDir, serve } = await add('hung');
+  await serve({ ...HEALTHY, name: 'hung' });
+  const { gateway } = dataDir.suggestedForGateway;
+  mkdirSync(gateway.path, { recursive: true, mode: 0o700 });
+  await serve(undefined, gateway.adminSocket);
+  const { configurations }: Report = JSON.parse((await status('--all', '--json')).stdout);
+  expect(configurations[0]?.verdict).toMatchObject({
+    state: 'bad',
+    action: expect.stringMatching(/restart it: .*no response within 2 s/),
+  });
+});
+
 test('it needs a configuration, refuses flags that select one, and watches for new ones', async () => {
   const { start, status, add } = await newHost();
   const refused = (text: string) => ({
