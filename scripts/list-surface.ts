@@ -21,6 +21,7 @@ const checkout = resolve(given);
 const json: Record<string, unknown> = {};
 for (const name of CONFIGURATIONS) json[name] = await listJsonFields(name, programOf(checkout));
 const surface = {
+  version: (await runCommand(process.execPath, [programOf(checkout), '--version'])).trim(),
   commit: (await runCommand('git', ['rev-parse', '--short=7', 'HEAD'], { cwd: checkout })).trim(),
   commands: await listCommands(programOf(checkout)),
   ...readDocumentedSurface(checkout),

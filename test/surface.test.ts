@@ -126,7 +126,7 @@ describe('a name that is gone', () => {
     '- Remove `--color`, `LOG_FULL_SOON` and `lag.bytes`. PLAIN_TEXT and `ha` stay. `tls` is gone.',
     '### New',
     '- `IN_OTHER_PART`',
-    '## 0.1.0',
+    `## ${released.version}`,
     '### When you upgrade',
     '- `IN_OLD_RELEASE`',
   ].join('\n');

@@ -1,13 +1,18 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import released from '../../testdata/surface.json' with { type: 'json' };
 
-/** The part "When you upgrade" of a changelog's section "Unreleased". */
+/** The parts "When you upgrade" of a changelog's sections after the recorded release. */
 export class UpgradeSteps {
   /** Everything that the steps show as code. */
   readonly #spans: readonly string[];
 
   constructor(changelog = readFileSync(join(import.meta.dirname, '../../CHANGELOG.md'), 'utf8')) {
-    const steps = section('### When you upgrade', section('## Unreleased', changelog));
+    const [later = ''] = changelog.split(`\n## ${released.version}\n`);
+    const steps = later
+      .split(/^(?=###? )/m)
+      .filter(part => part.startsWith('### When you upgrade\n'))
+      .join('');
     this.#spans = [...steps.matchAll(/`([^`]+)`/g)].map(([, span = '']) => span);
   }
 
@@ -34,11 +39,4 @@ export class UpgradeSteps {
     };
     return before.filter(path => !exists(path) && !isCovered(path));
   }
-}
-
-/** Returns the text from a heading to the next one of the same level. */
-function section(heading: string, text: string): string {
-  const [, rest = ''] = `\n${text}`.split(`\n${heading}\n`);
-  const [level] = heading.split(' ');
-  return rest.split(`\n${level} `)[0] ?? '';
 }
