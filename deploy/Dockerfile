@@ -1,9 +1,9 @@
 # syntax=docker/dockerfile:1
 # Build from the repository root:
-#   docker build -f deploy/Dockerfile --build-arg BUILD_COMMIT=$(git rev-parse --short=8 HEAD) -t etcd-syncer:0.6.0 .
+#   docker build -f deploy/Dockerfile --build-arg BUILD_COMMIT=$(git rev-parse --short=8 HEAD) -t etcd-syncer:0.7.0 .
 # The root file system can be read-only, because only /data is written:
 #   docker run --read-only --cap-drop=ALL --security-opt=no-new-privileges -v etcd-syncer:/data \
-#     -p 2390:2390 etcd-syncer:0.6.0 run --source-endpoints=... --dest-endpoints=... \
+#     -p 2390:2390 etcd-syncer:0.7.0 run --source-endpoints=... --dest-endpoints=... \
 #     --listen-peer-urls=http://0.0.0.0:2390 --initial-advertise-peer-urls=http://10.1.0.4:2390
 # There is no HEALTHCHECK, because the address and scheme depend on the flags of `run`. Pass one of these instead:
 #   --health-cmd='etcd-syncer status'

@@ -42,7 +42,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: etcd-syncer
-          image: etcd-syncer:0.6.0
+          image: etcd-syncer:0.7.0
           args: [run]
           # Set as variables, not flags, so that commands run with `kubectl exec` see them too. Change them with a JSON
           # patch (see deploy/kubernetes/README.md): a strategic merge would move the variable before POD_NAME, which it refers to.
