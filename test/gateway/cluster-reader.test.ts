@@ -36,7 +36,8 @@ const cluster = { ...STEADY };
 /** By address: what a new connection fails with, and what a read does. */
 const refusals = new Map<string, SyncerError>();
 const failures = new Map<string, SyncerError>();
-const polled: string[] = [];
+const polled: { url: string; serializable: boolean }[] = [];
+const rows: { key: Buffer; value: Buffer }[] = [];
 const logger = createLogger({ level: 'silent', format: 'json' });
 
 vi.mock('../../src/gateway/forwarding/loop-probe.ts', () => ({
@@ -58,11 +59,11 @@ function clientOf({ url, address }: MemberAccess): object {
   return {
     [Symbol.dispose]: () => undefined,
     memberList: async () => ({ header, members: [] }),
-    range: async ({ serializable = false }) => {
+    range: async ({ serializable }: { serializable?: boolean }) => {
       if (failures.has(address)) throw failures.get(address);
-      if (serializable) polled.push(url);
+      if (serializable !== undefined) polled.push({ url, serializable });
       if (address === cluster.silent) await new Promise(() => {});
-      return { header, kvs: address === cluster.withRecord ? [RECORD] : [] };
+      return { header, kvs: [...rows, ...(address === cluster.withRecord ? [RECORD] : [])] };
     },
   };
 }
@@ -110,6 +111,7 @@ function resolveTo(...addresses: string[]): string[] {
 }
 
 beforeEach(() => {
+  rows.length = 0;
   failures.clear();
   refusals.clear();
   Object.assign(cluster, STEADY);
@@ -119,10 +121,26 @@ test('members are polled in turn, and their second paths only now and then', asy
   await using _reader = await startReader([...ENDPOINTS, `http://${FIRST}:2`]);
   polled.length = 0;
   await vi.advanceTimersByTimeAsync(10 * POLL_MS);
-  const counts = ENDPOINTS.map(url => polled.filter(each => each === url).length);
+  const counts = ENDPOINTS.map(url => polled.filter(each => each.url === url).length);
   expect(counts).toEqual([5, 5]);
   expect(polled.length).toBeLessThanOrEqual(12);
 });
+
+test.each([
+  ['may be failed back to', undefined, false],
+  ['is rehearsing', ['p/promoted-replica', '{"format":2,"source":"2","standby":"1"}'], false],
+  ['is being promoted', ['p/2', '{"format":99}'], true],
+])(
+  'no serializable poll can meet a snapshot, at a cluster that %s',
+  async (_state, row, serializable) => {
+    if (row) rows.push({ key: Buffer.from(row[0] ?? ''), value: Buffer.from(row[1] ?? '') });
+    polled.length = 0;
+    await using _reader = await startReader([ENDPOINTS[0] ?? '']);
+    await vi.advanceTimersByTimeAsync(3 * POLL_MS);
+    const [first, ...later] = polled.map(each => each.serializable);
+    expect([first, new Set(later)]).toEqual([false, new Set([serializable])]);
+  },
+);
 
 test.each([
   ['lags', ''],

@@ -28,7 +28,7 @@ const SAMPLE_MS = 2_000;
 const DIFFERS = 'STANDBY_DIFFERS: the promotion has found that this member has other data';
 
 interface ClusterReaderOptions
-  extends Omit<MemberReaderOptions, 'url' | 'address' | 'clusterId' | 'identity'> {
+  extends Omit<MemberReaderOptions, 'url' | 'address' | 'clusterId' | 'isServed' | 'identity'> {
   /** In order of preference. */
   readonly endpoints: readonly string[];
   readonly discovered: readonly string[];
@@ -180,6 +180,7 @@ export class ClusterReader implements AsyncDisposable {
         address,
         identity,
         clusterId: () => this.#clusterId,
+        isServed: () => options.route().serving === options.side,
       });
     };
     return new UrlReader({

@@ -59,6 +59,8 @@ export interface MemberReaderOptions extends MemberAccess {
   readonly checkAddress: (url: string, address: string) => Promise<void>;
   /** The only cluster that may receive the login. */
   readonly clusterId: () => bigint | undefined;
+  /** True while the gateway leads its clients to this member's cluster. */
+  readonly isServed: () => boolean;
   /** What an earlier process found at this address. */
   readonly identity?: Identity | undefined;
   readonly onChange: () => void;
@@ -217,7 +219,7 @@ export class MemberReader implements AsyncDisposable {
     const poll = async (prefix: string): Promise<readonly unknown[]> => {
       const { header, kvs } = await client.range({
         ...keysUnder(primaryPrefix(prefix)),
-        serializable: true,
+        serializable: !this.#mayGetSnapshot,
         keys_only: true,
         limit: MAX_RECORDS,
       });
@@ -226,6 +228,17 @@ export class MemberReader implements AsyncDisposable {
       return kvs.map(row => row.mod_revision);
     };
     return (await Promise.all(prefixes.slice(0, MAX_POLLED_PAIRS).map(poll))).flat().join();
+  }
+
+  /**
+   * With auth, etcd panics if a serializable read arrives while it applies a snapshot, whereas a
+   * linearizable one waits. A member may get one when it returns, and when its cluster becomes a standby.
+   */
+  get #mayGetSnapshot(): boolean {
+    if (this.reading === undefined || this.state.name !== 'readable') return true;
+    const { follows } = this.reading.view;
+    const isStandby = follows.length > 0 && follows.every(({ state }) => state !== 'rehearsing');
+    return !(isStandby || this.#options.isServed());
   }
 
   #isReadDue(changedMs: number, isPolled: boolean): boolean {
