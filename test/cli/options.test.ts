@@ -1,3 +1,4 @@
+import { mkdirSync } from 'node:fs';
 import { Command, CommanderError } from 'commander';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { COMMAND_GROUPS, COMMANDS } from '../../src/cli/commands.ts';
@@ -10,6 +11,8 @@ import { runCommand } from '../../src/cli/setup/run.ts';
 import { GATEWAY_OPTIONS } from '../../src/config/options/gateway.ts';
 import { OPTIONS } from '../../src/config/options.ts';
 import { OPTIONS_OF_COMMAND } from '../../src/config/suggestions.ts';
+import { kitText } from '../../src/init/config-text.ts';
+import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { CertificateFolder } from '../kit/certs.ts';
 import { MAIN } from '../kit/main-file.ts';
 import { runCommand as outputOf } from '../kit/run-command.ts';
@@ -208,6 +211,17 @@ test.each([
   const { stdout, error } = await execute(configCommand, ...words);
   expect([error, JSON.parse(stdout).error]).toMatchObject([{ code }, { code }]);
   expect((await execute(configCommand, ...words, '--skip-files')).error).toBeUndefined();
+});
+
+test("config calls a history left over, unless the file is a kit's", async () => {
+  using folder = new CertificateFolder();
+  mkdirSync(new DataDir(folder.dir).timelines);
+  const warns = async (header: string): Promise<boolean> => {
+    const file = folder.write('config.yaml', `${header}\ndata-dir: ${folder.dir}\n`);
+    const { stdout } = await execute(configCommand, 'config', `--config=${file}`, ...MIRROR);
+    return stdout.includes('--history-retention is off');
+  };
+  expect([await warns(''), await warns(kitText([]))]).toEqual([true, false]);
 });
 
 test('lift is refused in replica mode', async () => {

@@ -13,6 +13,7 @@ import { httpOptionsOf } from '../../server/admin-client.ts';
 import { readToken } from '../../server/http/admin-auth.ts';
 import { serviceOf } from '../modes.ts';
 import { addOptions, settingsOf } from '../options/command-options.ts';
+import { isKitFile } from '../options/kit-file.ts';
 import { printResult } from '../terminal/command-io.ts';
 import { type Line, verbatim } from '../terminal/print.ts';
 
@@ -41,7 +42,10 @@ export function configCommand(parent: Command): void {
       const loaded = settingsOf(options);
       const readsFiles = options.skipFiles !== true;
       const settings = reportSettings(loaded, process.env);
-      const warnings = (readsFiles ? configWarnings : optionWarnings)(loaded, process.env);
+      const found = (readsFiles ? configWarnings : optionWarnings)(loaded, process.env);
+      // A kit names the service's data directory, but does not say whether that keeps a history.
+      const isKit = isKitFile(loaded.config.config);
+      const warnings = found.filter(({ check }) => !(isKit && check === 'history'));
       // The settings are printed even when they are invalid: that is when their origins matter most.
       const failure = await validate(loaded, readsFiles);
       const error = failure === undefined ? null : { code: failure.code, message: failure.message };
