@@ -155,7 +155,7 @@ const EVERYDAY_COMMANDS: readonly string[] = [
  * program's help. Without a command line, all are complete.
  */
 export async function addCommands(program: Command, args?: readonly string[]): Promise<void> {
-  const [first = ''] = args ?? [];
+  const first = args?.[args[0] === 'help' ? 1 : 0] ?? '';
   const needsAll = args === undefined || (first === 'completion' && !args.includes('--names'));
   for (const [name, { description, load }] of Object.entries(COMMANDS)) {
     if (!needsAll && name !== first && Object.hasOwn(COMMANDS, first)) continue;

@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { Command, CommanderError } from 'commander';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -237,4 +238,14 @@ test('--help lists the everyday commands, and --help-all every command', async (
     (await outputOf(process.execPath, [MAIN, flag])).match(/(?<=^ {2})[a-z][a-z-]*/gm);
   expect(await listed('--help')).toHaveLength(14);
   expect(await listed('--help-all')).toEqual(Object.values(COMMAND_GROUPS).flat());
+});
+
+test.each([
+  ['help stauts', 2, 'Did you mean status?'],
+  ['stauts --help', 2, 'Did you mean status?'],
+  ['help auth held', 0, 'Usage: etcd-syncer auth held'],
+  ['help undo --help-all', 0, '--source-cacert'],
+])('`%s` exits with %d, and prints "%s"', (line, code, text) => {
+  const { status, stdout, stderr } = spawnSync(process.execPath, [MAIN, ...line.split(' ')]);
+  expect([status, `${stdout}${stderr}`]).toEqual([code, expect.stringContaining(text)]);
 });

@@ -36,9 +36,10 @@ const TEXT_FORMATS: readonly string[] = ['simple', 'table'];
  * Invalid boolean values and unknown flags are passed on, so that commander can reject them and
  * suggest alternatives. Throws CONFIG_INVALID for an etcdctl flag that has no direct equivalent.
  *
- * @param args the command line, without the program name
+ * @param typed the command line, without the program name
  */
-export function normalizeArgs(program: Command, args: readonly string[]): string[] {
+export function normalizeArgs(program: Command, typed: readonly string[]): string[] {
+  const args = translateHelp(program, typed);
   const end = args.includes('--') ? args.indexOf('--') : args.length;
   const command = findCommand(program, args.slice(0, end));
   const normalized: string[] = [];
@@ -84,6 +85,18 @@ export function asksForJson(args: readonly string[]): boolean {
     return /^(-w=?|--write-out=)json$/.test(joined) || undefined;
   });
   return answers.findLast(answer => answer !== undefined) ?? false;
+}
+
+/**
+ * Turns `help auth held` into `auth held --help`. An unknown command loses that flag, for which
+ * commander would print the program's help instead of suggesting a name.
+ */
+function translateHelp(program: Command, args: readonly string[]): readonly string[] {
+  const words = args[0] === 'help' ? args.slice(1) : args;
+  const [name = '-'] = words;
+  if (name.startsWith('-') || name === 'help') return args;
+  if (findCommand(program, [name]) === program) return [name];
+  return words === args || words.includes('--help-all') ? words : [...words, '--help'];
 }
 
 /** Turns etcdctl's `-w json`, in any of its spellings, into `--json`. */
