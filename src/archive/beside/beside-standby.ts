@@ -181,7 +181,8 @@ export class BesideStandby implements Companion {
     }
     const hasConsent =
       this.#archiver === undefined || existsSync(this.#context.config.dataDir.archiveConsent);
-    const asked_before = this.#isLogOutdated && hasConsent;
+    const isWatchRefused = REFUSALS.includes(this.#watchProblem?.code ?? '');
+    const asked_before = hasConsent && (this.#isLogOutdated || !isWatchRefused);
     if (!request.dryRun && !asked_before) await this.followRestored();
     return {
       cluster_id: primary.clusterId.toString(16),
