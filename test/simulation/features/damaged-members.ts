@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { ModelClient } from '../etcd/client.ts';
 import { LOST_VALUE } from '../etcd/database.ts';
 import { Store } from '../etcd/store/store.ts';
 import { type Action, inTurn, option, powerOn, rebuild } from '../world/actions.ts';
@@ -253,7 +254,9 @@ feature(
     whileStopped(async stage => {
       const { members } = clusterOf(stage, 'primary');
       stage.world.network.partition(members.slice(0, 1), members.slice(1), CUT_MS);
-      await inTurn(wait(5), put('primary', 'late'), wait(1))(stage);
+      await wait(5)(stage);
+      await new ModelClient(leaderOf(stage, 'primary').clientUrl).put({ key: 'late', value: '1' });
+      await wait(1)(stage);
       const revision = revisionAt(stage, 'primary');
       await inTurn(kill(memberOf(stage, 'primary', 2)), wait(5))(stage);
 

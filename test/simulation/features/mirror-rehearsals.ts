@@ -414,6 +414,8 @@ feature(
   ['watch'],
   [
     replicate({ a: 'source' }),
+    // The end of a client's lease would be a second change.
+    wait(15),
     succeeds('promote'),
     untilStatus(({ old_source }) => old_source?.saved !== undefined),
     putAll('standby', TESTED, { a: 'mistake' }),

@@ -117,6 +117,9 @@ feature(
   'a rehearsal that is ended without the service keeps all that was received, and refuses a resync',
   ['watch'],
   [
+    // `undo --saved` would skip a client's leased key.
+    stopClients,
+    wait(15),
     restoreInRehearsal(succeeds(END_REHEARSAL), fails('resync', 'PROMOTE_UNDER_WAY')),
     serviceRefuses,
     has('standby', TESTED, RECEIVED),

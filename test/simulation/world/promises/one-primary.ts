@@ -6,7 +6,7 @@ const POLL_MS = 200;
 /** A step that a running service has decided on may take this long. */
 const STEP_MS = 20_000;
 /** These ask for a second writable cluster. A switchover only moves the first. */
-const OPENING = ['promote', 'rehearse', 'release'];
+const OPENING = ['promote', 'rehearse', 'release', 'switchover --force', 'leave --release-standby'];
 
 /**
  * etcd-syncer never makes a second cluster writable by itself (invariant 20). This concerns replica
@@ -32,7 +32,7 @@ export class OnePrimary {
   /** The service may finish the command much later, so a request stands until `recovered`. */
   commanded([command = '', ...flags]: readonly string[]): void {
     this.#isRequested ||=
-      OPENING.includes(command) || (command === 'switchover' && flags.includes('--force'));
+      OPENING.includes(command) || flags.some(flag => OPENING.includes(`${command} ${flag}`));
   }
 
   recovered(): void {
