@@ -312,6 +312,8 @@ export class HistoryRecorder {
       if (unused.length > 0) continue;
       this.#usage = usage;
       const removal = nextRemoval(usage, this.#options);
+      // A snapshot may be arriving since the last listing, which would look like a full disk.
+      if (removal !== undefined && listing === unchanged) continue;
       if (usage.lacksRoom) this.#lacksRoom = false;
       if (removal === undefined) return usage;
       await this.#remove(removal, usage);

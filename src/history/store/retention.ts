@@ -183,12 +183,12 @@ export function isBaseDue(
   );
 }
 
-/** A seeding that takes longer than this rate needs is waiting for the link or the standby. */
+/** A slower seeding is waiting for the link or the standby, and leaves this host idle. */
 const SEEDED_BYTES_PER_MS = 120_000;
 
 /**
  * A received snapshot has a second link while the standby is seeded from it. Copying it then would
- * take CPU and disk from the seeding, so the import waits for as long as that has work to do here.
+ * take CPU and disk from the seeding, so the import waits until the file should have been sent.
  */
 export function isImportDue({ isShared, bytes, timeMs }: ReceivedFile, nowMs: number): boolean {
   return !isShared || Math.abs(nowMs - timeMs) >= bytes / SEEDED_BYTES_PER_MS;
