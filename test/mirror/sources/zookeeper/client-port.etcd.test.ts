@@ -9,7 +9,7 @@ import { Program } from '../../../kit/program.ts';
 import { until } from '../../../kit/until.ts';
 import { OperatorToken } from '../../check/operator-token.ts';
 import { Ensemble } from './kit/ensemble.ts';
-import { shellWith, waitForKeys } from './kit/expect-keys.ts';
+import { shellWith, stopWithKeys, waitForKeys } from './kit/expect-keys.ts';
 import { write } from './kit/java-client.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 
@@ -70,8 +70,7 @@ describe('following ZooKeeper as a client', () => {
       ): Promise<void> => {
         syncer.start(args);
         await syncer.caughtUp();
-        await waitForKeys(pair, ...keys);
-        await syncer.kill('SIGTERM');
+        await stopWithKeys(pair, ...keys);
       };
       await runAndExpect(['--prefix=/a'], '/a', '/a/p');
       await runAndExpect(both, '/a', '/a/p', '/b', '/b/old');

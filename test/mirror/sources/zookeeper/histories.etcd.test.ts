@@ -6,7 +6,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { Ensemble } from './kit/ensemble.ts';
-import { shellWith, waitForKeys } from './kit/expect-keys.ts';
+import { shellWith, stopWithKeys, waitForKeys } from './kit/expect-keys.ts';
 import { write } from './kit/java-client.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 
@@ -44,8 +44,7 @@ describe('ZooKeeper history', () => {
       const backup = join(ensemble.dir, 'backup');
       await using first = await shellWith(ensemble, '/a', '/a/kept', '/a/deleted');
       syncer.start();
-      await waitForKeys(pair, '/a', '/a/deleted', '/a/kept');
-      await syncer.kill('SIGTERM');
+      await stopWithKeys(pair, '/a', '/a/deleted', '/a/kept');
       await first.run('delete a /a/deleted');
       await server.stop();
       server.backUp(backup);
@@ -54,8 +53,7 @@ describe('ZooKeeper history', () => {
       await using _lost = await shellWith(ensemble, '/a/lost1', '/a/lost2', '/a/lost3');
       syncer.start();
       const replicated = ['/a', '/a/kept', '/a/lost1', '/a/lost2', '/a/lost3'];
-      await waitForKeys(pair, ...replicated);
-      await syncer.kill('SIGTERM');
+      await stopWithKeys(pair, ...replicated);
 
       await server.stop();
       server.restore(backup);

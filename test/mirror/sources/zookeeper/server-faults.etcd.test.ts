@@ -7,7 +7,7 @@ import { describe, expect, test } from 'vitest';
 import { firstVariant, nightlyTest } from '../../../kit/nightly.ts';
 import { until } from '../../../kit/until.ts';
 import { Ensemble } from './kit/ensemble.ts';
-import { shellWith, waitForKeys } from './kit/expect-keys.ts';
+import { shellWith, stopWithKeys, waitForKeys } from './kit/expect-keys.ts';
 import { addStaleNode } from './kit/java-client.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 
@@ -70,8 +70,7 @@ describe('ZooKeeper server faults', () => {
             : `--source-endpoints=127.0.0.1:${server.observerPort}`,
         ]);
         await syncer.caughtUp();
-        await waitForKeys(pair, '/a', ...(server === faulty ? ['/a/stale'] : []));
-        await syncer.kill('SIGTERM');
+        await stopWithKeys(pair, '/a', ...(server === faulty ? ['/a/stale'] : []));
       }
     },
   );

@@ -19,3 +19,13 @@ export async function waitForKeys(pair: RegistryPair, ...keys: readonly string[]
     return true;
   }, 'the expected keys');
 }
+
+/**
+ * The destination gets a snapshot before the state does. A process that stops in between lacks the
+ * evidence to refuse a restored ensemble, and saves the keys instead.
+ */
+export async function stopWithKeys(pair: RegistryPair, ...keys: readonly string[]): Promise<void> {
+  await waitForKeys(pair, ...keys);
+  await pair.syncer.caughtUp();
+  await pair.syncer.kill('SIGTERM');
+}
