@@ -3,7 +3,10 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
+import { DEFAULT_CHECKPOINT_PREFIX } from '../../src/checkpoint/copies.ts';
+import { EtcdClient } from '../../src/etcd/client/etcd-client.ts';
 import { WRITE_FENCE_ID } from '../../src/etcd/client/write-fence.ts';
+import { stopWrites } from '../../src/old-source/write-fence/stop-writes.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { Program } from '../kit/program.ts';
@@ -18,6 +21,21 @@ const STOP_COMMAND = /`etcd-syncer (fence --stop-writes.*?)`/;
 async function expectStopped(cluster: EtcdCluster): Promise<void> {
   await expect(cluster.etcdctl(['put', 'astray', '1'])).rejects.toThrow(/space exceeded/);
   expect(await cluster.etcdctl(['alarm', 'list'])).toContain(`${WRITE_FENCE_ID}`);
+}
+
+/** As by three operators at once. */
+async function stopThreeTimes(old: readonly string[], promoted: readonly string[]) {
+  const anonymous = { tls: undefined, user: undefined, password: undefined };
+  const ownPrefix = DEFAULT_CHECKPOINT_PREFIX;
+  using oldClient = new EtcdClient({ endpoints: old, ...anonymous });
+  using promotedClient = new EtcdClient({ endpoints: promoted, ownPrefix, ...anonymous });
+  const request = {
+    old: oldClient,
+    promoted: promotedClient,
+    checkpointPrefix: ownPrefix,
+    findObjection: () => undefined,
+  };
+  return await Promise.all([1, 2, 3].map(() => stopWrites(request)));
 }
 
 // Releases before 3.6 switch to another applier when an alarm is raised.
@@ -43,6 +61,11 @@ test.concurrent.each(['3.5', '3.7'] as const)(
     await using stop = new Program(printed.split(' '));
     expect(await stop.exited(), stop.stderr).toBe(0);
     await expectStopped(source);
+
+    const promoted = pair.members.map(({ clientUrl }) => clientUrl);
+    const switched = 'its addresses lead to the new primary';
+    expect(await stopThreeTimes(promoted, promoted)).toEqual(Array(3).fill(switched));
+    expect(await stopThreeTimes(source.endpoints, promoted)).toEqual(Array(3).fill(undefined));
 
     const { saved } = JSON.parse(await succeed(pair, 'failback', '--yes', '--json')).failback;
     expect(saved).toMatchObject({ changes: 1 });

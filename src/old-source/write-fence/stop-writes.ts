@@ -68,17 +68,24 @@ async function tellCopiers(request: StopRequest, record: PrimaryRecord): Promise
 
 /** The write also proves that the promoted cluster serves, and that it is another cluster. */
 async function mark(request: StopRequest): Promise<string | undefined> {
-  const { old, promoted, checkpointPrefix, onceAfter = Number.POSITIVE_INFINITY } = request;
+  const { old, promoted, checkpointPrefix, onceAfter } = request;
   const key = (primaryPrefix(checkpointPrefix) + MARKER) as ByteString;
   const read = async (client: EtcdClient) =>
     (await client.range({ key: fromByteString(key) })).kvs[0];
-  const revision = toNumber((await read(promoted))?.mod_revision);
   const token = Buffer.from(randomBytes(8).toString('hex'));
   const txn = new Writer();
-  writeModCompare(txn, key, revision);
+  if (onceAfter !== undefined) {
+    const revision = toNumber((await read(promoted))?.mod_revision);
+    if (revision > onceAfter) return ALREADY_TRIED;
+    writeModCompare(txn, key, revision);
+  }
   writePutOp(txn, key, token, 0n);
-  if (revision > onceAfter || !(await promoted.txn(txn.finish())).succeeded) return ALREADY_TRIED;
+  if (!(await promoted.txn(txn.finish())).succeeded) return ALREADY_TRIED;
   // Two clusters can have the same ID, and the old address may have been switched to the new one.
-  const isSame = token.equals((await read(old))?.value ?? EMPTY_BYTES);
+  const seen = (await read(old))?.value;
+  if (seen === undefined) return undefined;
+  // A simultaneous attempt may have replaced the token.
+  const isSame =
+    token.equals(seen) || Buffer.from(seen).equals((await read(promoted))?.value ?? EMPTY_BYTES);
   return isSame ? 'its addresses lead to the new primary' : undefined;
 }
