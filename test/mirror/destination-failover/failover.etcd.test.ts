@@ -99,7 +99,8 @@ test.each(MODES)(
     expect(save?.summary).toMatchObject({ kind: 'overwrite', changes: 5 });
     expect(left).toContain(`saved in ${save?.folder}`);
     await untilKeys(a, '/dubbo/', 'native native-rule');
-    expect(Object.keys(await valuesAt(a, '__etcd_syncer__/primary/'))).toHaveLength(1);
+    const records = Object.keys(await valuesAt(a, '__etcd_syncer__/primary/'));
+    expect(records.filter(key => !key.endsWith('/write-fence-marker'))).toHaveLength(1);
     await untilGood(app);
   },
 );
