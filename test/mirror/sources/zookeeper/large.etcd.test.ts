@@ -10,9 +10,9 @@ import { RegistryPair } from './kit/registry-pair.ts';
 const SESSIONS = 2_000;
 /**
  * Excludes the local state, which is a memory-mapped file. About half of the peak is garbage that
- * V8 has not collected yet, so it varies by some percent.
+ * V8 has not collected yet, so it varies by some percent around 295 MiB.
  */
-const MEMORY_BYTES = 300 * 1024 * 1024;
+const MEMORY_BYTES = 330 * 1024 * 1024;
 
 test('replicates 200,000 nodes in 2,000 sessions within the memory limit', async () => {
   await using pair = await RegistryPair.start({
