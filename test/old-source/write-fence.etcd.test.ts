@@ -3,6 +3,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
+import { utf8ToByteString } from '../../src/base/model/bytes.ts';
 import { DEFAULT_CHECKPOINT_PREFIX } from '../../src/checkpoint/copies.ts';
 import { EtcdClient } from '../../src/etcd/client/etcd-client.ts';
 import { WRITE_FENCE_ID } from '../../src/etcd/client/write-fence.ts';
@@ -26,7 +27,7 @@ async function expectStopped(cluster: EtcdCluster): Promise<void> {
 /** As by three operators at once. */
 async function stopThreeTimes(old: readonly string[], promoted: readonly string[]) {
   const anonymous = { tls: undefined, user: undefined, password: undefined };
-  const ownPrefix = DEFAULT_CHECKPOINT_PREFIX;
+  const ownPrefix = utf8ToByteString(DEFAULT_CHECKPOINT_PREFIX);
   using oldClient = new EtcdClient({ endpoints: old, ...anonymous });
   using promotedClient = new EtcdClient({ endpoints: promoted, ownPrefix, ...anonymous });
   const request = {

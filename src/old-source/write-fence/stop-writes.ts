@@ -83,7 +83,7 @@ async function mark(request: StopRequest): Promise<string | undefined> {
   if (!(await promoted.txn(txn.finish())).succeeded) return ALREADY_TRIED;
   // Two clusters can have the same ID, and the old address may have been switched to the new one.
   const seen = (await read(old))?.value;
-  if (seen === undefined) return undefined;
+  if (!seen) return undefined;
   // A simultaneous attempt may have replaced the token.
   const isSame =
     token.equals(seen) || Buffer.from(seen).equals((await read(promoted))?.value ?? EMPTY_BYTES);
