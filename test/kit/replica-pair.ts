@@ -220,15 +220,17 @@ export class ReplicaPair {
   }
 
   /**
-   * Waits until every standby member has the source's revision and hash. The source must be idle.
+   * Waits until every standby member has the source's revision and hash. The primary must be idle.
+   * After a reversal it is the source that catches up, so both are read each time.
    */
   async untilEqual(): Promise<void> {
-    const expected = await this.hashOf(this.source.endpoints[0] ?? '');
+    const read = async (url: string) => JSON.stringify(await this.hashOf(url));
     for (const { clientUrl, name } of this.members) {
       await until(async () => {
-        const hash = JSON.stringify(await this.hashOf(clientUrl));
-        if (hash === JSON.stringify(expected)) return true;
-        throw new Error(`the member has ${hash}, but the source has ${JSON.stringify(expected)}`);
+        const expected = await read(this.source.endpoints[0] ?? '');
+        const hash = await read(clientUrl);
+        if (hash === expected) return true;
+        throw new Error(`the member has ${hash}, but the source has ${expected}`);
       }, `${name} to match the source`);
     }
   }
