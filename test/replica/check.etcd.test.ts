@@ -122,6 +122,10 @@ test('check finds a value that is damaged at only the last member of the standby
   const found = { code: 1, output: expect.stringMatching(/value {2}key /) };
   expect(await checkAll('--yes')).toMatchObject(found);
   await compact(pair);
+  // Ten seconds later, the service would compare that hash itself, and stop leading the standby.
+  await pair.syncer.kill();
+  pair.syncer.start();
+  await pair.syncer.caughtUp();
   const named = { code: 1, output: expect.stringContaining('standby member s2 has other data') };
   expect(await checkAll()).toMatchObject(named);
 });
