@@ -8,6 +8,7 @@ import { NO_CLOUD, NO_LOCAL_SERVICES } from './test/kit/main-file.ts';
 import { NotRunReporter } from './test/kit/not-run.ts';
 import { requirements } from './test/kit/requirements.ts';
 import {
+  DATA_SAFETY,
   IS_NIGHTLY,
   NIGHTLY_REASONS,
   startsServers,
@@ -51,12 +52,10 @@ function filesOf(tier: Tier): string[] {
   return FILES.filter(file => file.tier === tier).map(({ path }) => path);
 }
 
-/** With a retry, a race that loses data in one run of five would fail only one run of 25. */
-const DATA_SAFETY = { name: 'data-safety', retry: 0 };
-
 const TAGS = [
   ...[...TIERS, ...NIGHTLY_REASONS].map(name => ({ name })),
-  DATA_SAFETY,
+  // With a retry, a race that loses data in one run of five would fail only one run of 25.
+  { name: DATA_SAFETY, retry: 0 },
   ...requirements(),
 ];
 
@@ -104,7 +103,7 @@ export default defineConfig({
         test: {
           ...project('etcd'),
           globalSetup: ['test/kit/in-memory.ts', 'test/kit/servers.setup.ts'],
-          setupFiles: ['test/kit/leaks.setup.ts'],
+          setupFiles: ['test/kit/leaks.setup.ts', 'test/kit/deadline.setup.ts'],
           sequence: { groupOrder: 1 },
           // These files mostly wait for real servers, so more run at once than there are cores.
           // Even idle servers need CPU, so on a slow machine still more only starve each other.

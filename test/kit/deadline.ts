@@ -2,7 +2,7 @@ import type { TestContext } from 'vitest';
 
 /*
  * Machines with two cores differ in speed by a factor of two. On a slow one, `.ci/run` keeps to its
- * hour by ending the simulation early, which runs last. The nightly tier has no deadline.
+ * hour by ending early. The tests of data safety run first, and always. The nightly tier has no deadline.
  */
 
 /** TEST_DEADLINE is in seconds since 1970. */

@@ -1,6 +1,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { BaseSequencer, type Reporter, type TestSpecification } from 'vitest/node';
+import { DATA_SAFETY, tagsOf } from './tiers.ts';
 
 const TESTS = join(import.meta.dirname, '..');
 const FILE = join(TESTS, 'durations.json');
@@ -10,13 +11,20 @@ function readDurations(): Record<string, number> {
   return JSON.parse(readFileSync(FILE, 'utf8'));
 }
 
-/** Starts the longest files first, so that the workers finish together. Others follow by their size. */
+/**
+ * Starts the longest files first, so that the workers finish together. Others follow by their size.
+ * The files of data safety precede all of them, since the deadline does not skip those.
+ */
 export class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const durations = readDurations();
     const secondsOf = ({ moduleId }: TestSpecification): number =>
       durations[relative(TESTS, moduleId)] ?? 0;
-    return (await super.sort(files)).sort((a, b) => secondsOf(b) - secondsOf(a));
+    const sorted = (await super.sort(files)).sort((a, b) => secondsOf(b) - secondsOf(a));
+    const { safety = [], others = [] } = Object.groupBy(sorted, ({ moduleId }) =>
+      tagsOf(readFileSync(moduleId, 'utf8')).includes(DATA_SAFETY) ? 'safety' : 'others',
+    );
+    return [...safety, ...others];
   }
 }
 

@@ -49,7 +49,7 @@ function describeLateTests(modules: readonly TestModule[]): readonly string[] {
     .map(test => test.result())
     .filter(result => result.state === 'skipped' && result.note === TOO_LATE);
   if (length === 0) return [];
-  return [`${length} of the simulation's tests, because the time was up: ${COMMANDS.ci}`];
+  return [`${length} of the tests, because the time was up: ${COMMANDS.ci}`];
 }
 
 function describeUnmetRequirements(modules: readonly TestModule[]): readonly string[] {

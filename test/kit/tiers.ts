@@ -18,6 +18,8 @@ export const NIGHTLY_REASONS = [
 ] as const;
 export type NightlyReason = (typeof NIGHTLY_REASONS)[number];
 
+export const DATA_SAFETY = 'data-safety';
+
 /** The tier that is running. Undefined if Vitest was started directly, as for a single file. */
 export const TIER: Tier | undefined = parseTier(process.env.TEST_TIER);
 
@@ -34,16 +36,20 @@ export function startsServers(file: string): boolean {
   return file.endsWith('.etcd.test.ts');
 }
 
+export function tagsOf(text: string): readonly (string | undefined)[] {
+  return [...text.matchAll(/^\/\/ @module-tag (\S+)$/gm)].map(([, tag]) => tag);
+}
+
 /** A file that declares no tier is quick, unless it starts servers. Then it has to choose. */
 export function tierOf(file: string, text: string): Tier {
-  const tags = [...text.matchAll(/^\/\/ @module-tag (\S+)$/gm)].map(([, tag]) => tag);
+  const tags = tagsOf(text);
   const [tier, other] = TIERS.filter(each => tags.includes(each));
   if (tier === 'nightly' && !NIGHTLY_REASONS.some(reason => tags.includes(reason)))
     throw new Error(
       `${file} is nightly, so it needs one of the tags ${NIGHTLY_REASONS.join(', ')}`,
     );
-  if (tier === 'nightly' && tags.includes('data-safety'))
-    throw new Error(`${file} has the tag data-safety, so it must run in CI`);
+  if (tier === 'nightly' && tags.includes(DATA_SAFETY))
+    throw new Error(`${file} has the tag ${DATA_SAFETY}, so it must run in CI`);
   if (other === undefined && (tier !== undefined || !startsServers(file))) return tier ?? 'quick';
   throw new Error(`${file} must have exactly one of the module tags ${TIERS.join(', ')}`);
 }
