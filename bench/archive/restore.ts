@@ -50,7 +50,7 @@ export async function measureRestores(
   const from = ['--join', `--source-endpoints=${source.endpoints}`];
   const settings = { ...options.build, env: archive.env };
   await using syncer = await Syncer.create([...from, ...archive.writerFlags], settings);
-  const step = async (name: string, work: () => Promise<void>): Promise<void> =>
+  const step = async (name: string, work: () => Promise<unknown>): Promise<void> =>
     record(name, await measureStep(() => ({ syncer: [syncer.pid] }), syncer.dataDir, work), []);
   syncer.start();
   await step('first base', () => untilArchived(syncer, PATIENCE_MS));

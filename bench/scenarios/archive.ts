@@ -80,7 +80,7 @@ function offAndOn(
 }
 
 /** Waits for the history's first base, and with an archive for the first proof. */
-function untilSettled(syncer: Syncer): Promise<void> {
+function untilSettled(syncer: Syncer): Promise<unknown> {
   return syncer.until(
     ({ history, archive }) => (archive ? archive.proven_at : history?.windows[0]) !== undefined,
     PATIENCE_MS,

@@ -41,8 +41,10 @@ test("the service's proof finds a difference and an altered slice, and the archi
   using archive = await TestArchive.create();
   await using syncer = await createService('--join', primary, ...archive.writerFlags);
   const statusWhen = async (condition: (status: ArchiveStatus) => boolean) => {
-    await syncer.until(status => status.archive !== undefined && condition(status.archive));
-    return (await syncer.status()).archive;
+    const reached = await syncer.until(
+      status => status.archive !== undefined && condition(status.archive),
+    );
+    return reached.archive;
   };
   const reaches = (timeline: number) =>
     statusWhen(({ periods }) => periods?.at(-1)?.timeline === timeline);

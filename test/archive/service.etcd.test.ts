@@ -35,7 +35,7 @@ async function setUp(source: 'raft' | 'watch', etcdFlags: readonly string[] = []
     '--archive-interval=1s',
   ];
   const syncer = stack.use(await Syncer.create(flags));
-  const until = (condition: (status: ArchiveServiceStatus) => boolean): Promise<void> =>
+  const until = (condition: (status: ArchiveServiceStatus) => boolean): Promise<unknown> =>
     syncer.until(status => condition(status as unknown as ArchiveServiceStatus));
   const owned = stack.move();
   let restores = 0;

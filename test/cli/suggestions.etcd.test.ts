@@ -210,8 +210,9 @@ test('replica mode: a standby that is configured by its peer URLs is named by it
   await using pair = await ReplicaPair.start({ programs, syncerOptions: operator.syncerOptions });
   pair.syncer.start();
   await pair.syncer.caughtUp();
-  await pair.syncer.until(status => status.member_lists?.destination.members[0]?.url !== undefined);
-  const status = await pair.syncer.status();
+  const status = await pair.syncer.until(
+    status => status.member_lists?.destination.members[0]?.url !== undefined,
+  );
   const advised = { ...status, hint: '`etcdctl --endpoints=DESTINATION endpoint status`' };
   const completed = withCompleteCommands(advised, loadConfig({}, {}));
   const command = suggestionsOf(completed).find(line => line.includes('endpoint status')) ?? '';

@@ -226,15 +226,18 @@ export class Syncer {
   }
 
   /**
-   * Waits until /status satisfies the condition. Throws on timeout, or if the process exits first.
+   * Returns the first status that satisfies the condition. Throws on timeout, or if the process exits first.
    */
-  async until(condition: (status: AssessedStatus) => boolean, timeoutMs = 60_000): Promise<void> {
+  async until(
+    condition: (status: AssessedStatus) => boolean,
+    timeoutMs = 60_000,
+  ): Promise<AssessedStatus> {
     const started = Date.now();
     const deadline = started + timeoutMs;
     let last = 'no status yet';
     while (Date.now() < deadline && !this.#hasExited) {
       const status = await this.status().catch(() => undefined);
-      if (status !== undefined && condition(status)) return;
+      if (status !== undefined && condition(status)) return status;
       if (status !== undefined) last = JSON.stringify(status);
       await sleep(pollMs(started));
     }

@@ -14,11 +14,11 @@ import type { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
 import { succeed } from '../replica/kit/operator.ts';
 
-function untilState(syncer: Syncer, state: OldSourceStatus['state']): Promise<void> {
+function untilState(syncer: Syncer, state: OldSourceStatus['state']): Promise<unknown> {
   return syncer.until(({ old_source }) => old_source?.state === state);
 }
 
-function untilSaved(syncer: Syncer, revision: number): Promise<void> {
+function untilSaved(syncer: Syncer, revision: number): Promise<unknown> {
   return syncer.until(({ old_source }) => old_source?.saved?.revision === revision);
 }
 

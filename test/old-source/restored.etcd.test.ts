@@ -32,8 +32,10 @@ test('reports two primaries if clients write to an old source that has returned 
   rmSync(member.dataDir, { recursive: true });
   cpSync(backup, member.dataDir, { recursive: true });
   member.start();
-  await syncer.until(({ old_source }) => old_source?.save_error?.includes('restored') === true);
-  expect((await syncer.status()).verdict?.state).toBe('warning');
+  const reached = await syncer.until(
+    ({ old_source }) => old_source?.save_error?.includes('restored') === true,
+  );
+  expect(reached.verdict?.state).toBe('warning');
   // The watch may still be opening.
   for (let i = 0; i < 10; i += 1) await put();
   await syncer.until(({ verdict }) => verdict?.text.includes('Two primaries') === true);

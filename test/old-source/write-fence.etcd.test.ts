@@ -57,8 +57,8 @@ test.concurrent.each(['3.5', '3.7'] as const)(
 
     await source.etcdctl(['alarm', 'disarm']);
     await source.etcdctl(['put', 'late', '1']);
-    await syncer.until(({ verdict }) => STOP_COMMAND.test(verdict?.action ?? ''));
-    const [, printed = ''] = STOP_COMMAND.exec((await syncer.status()).verdict?.action ?? '') ?? [];
+    const reached = await syncer.until(({ verdict }) => STOP_COMMAND.test(verdict?.action ?? ''));
+    const [, printed = ''] = STOP_COMMAND.exec(reached.verdict?.action ?? '') ?? [];
     await using stop = new Program(printed.split(' '));
     expect(await stop.exited(), stop.stderr).toBe(0);
     await expectStopped(source);

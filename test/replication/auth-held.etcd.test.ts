@@ -220,8 +220,7 @@ test('a pair that has copied all users stops doing so at a shared destination, a
   await destination.etcdctl(['put', '/billing/card', 'v', '--user=syncer:pw']);
 
   syncer.start();
-  await syncer.until(({ auth_held }) => auth_held.length === 2);
-  const { auth_held } = await syncer.status();
+  const { auth_held } = await syncer.until(({ auth_held }) => auth_held.length === 2);
   expect(auth_held.map(({ subject }) => subject).sort()).toEqual(['intern', 'root']);
   await run(source, 'user add late:pw', 'user grant-role late root', 'put /app/later v');
   await untilValue(destination, '/app/later', 'syncer:pw');

@@ -29,8 +29,8 @@ test("the verdict notices a change to a replicated key, and not another writer's
   await b.etcdctl(['put', 'copy/own', 'b']);
   await b.etcdctl(['put', 'copy/1', 'a']);
   await b.etcdctl(['put', 'copy/2', 'b']);
-  await syncer.until(hasChanged(1));
-  expect((await syncer.status()).audit?.examples).toEqual(['copy/2']);
+  const reached = await syncer.until(hasChanged(1));
+  expect(reached.audit?.examples).toEqual(['copy/2']);
   await a.etcdctl(['put', 'app/2', 'again']);
   await syncer.until(isGood);
 

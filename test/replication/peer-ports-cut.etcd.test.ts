@@ -51,8 +51,9 @@ test('a failover passes the primary after a restart during the cut', async () =>
   link.set({ cutsAfterBytes: 0 });
   await write(source, 1_500);
   syncer.start();
-  await syncer.until(({ verdict }) => /still serves clients/.test(verdict?.text ?? ''));
-  const { overview } = await syncer.status();
+  const { overview } = await syncer.until(({ verdict }) =>
+    /still serves clients/.test(verdict?.text ?? ''),
+  );
   expect(overview?.source.members).toMatchObject([{ state: 'up' }]);
   expect(JSON.stringify(overview)).not.toMatch(/If the primary is lost/);
   await using preflight = new Program(['preflight', `--data-dir=${syncer.dataDir}`]);

@@ -55,8 +55,11 @@ describe.concurrent('promote', () => {
     expect((await syncer.status()).phase).toBe('replicating');
 
     const program = setup.startPromote([]);
-    await syncer.until(({ promotion }) => promotion?.step === 'settling leases', 60_000);
-    expect((await syncer.status()).phase).toBe('promoted');
+    const reached = await syncer.until(
+      ({ promotion }) => promotion?.step === 'settling leases',
+      60_000,
+    );
+    expect(reached.phase).toBe('promoted');
     clearInterval(keepaliveTimer);
     keepalives.cancel();
     owner.close();

@@ -71,8 +71,8 @@ test('in mirror mode, the member behind the only address is blamed, and not the 
   await using check = new Program(['check', address, ...flags]);
   expect(await check.exited(), check.stdout + check.stderr).toBe(0);
   expect(check.stderr).toContain('STANDBY_SOURCE_DIVIDED');
-  await syncer.until(isDivided);
-  expect((await syncer.status()).verdict?.text).toContain(name);
+  const reached = await syncer.until(isDivided);
+  expect(reached.verdict?.text).toContain(name);
   expect(await valueAtStandby(DISPUTED_KEY)).toBe(DISPUTED_KEY);
   expect(syncer.output).not.toContain('STANDBY_DIFFERS');
 });

@@ -80,8 +80,10 @@ async function run(mistake: Mistake, { annotate }: TestContext): Promise<void> {
   await mistake.provoke(primary);
   const startedMs = performance.now();
   if (outcome === 'warning') {
-    await syncer.until(({ auth_held }) => auth_held.some(({ subject }) => subject === 'new'));
-    expect((await syncer.status()).verdict?.state).toBe('warning');
+    const reached = await syncer.until(({ auth_held }) =>
+      auth_held.some(({ subject }) => subject === 'new'),
+    );
+    expect(reached.verdict?.state).toBe('warning');
     return;
   }
   if (outcome === 'repaired') {

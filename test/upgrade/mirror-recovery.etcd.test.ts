@@ -124,8 +124,10 @@ describe.concurrent('after a promotion', () => {
       const common = (await sample.source.get(FOLLOWED))?.modRevision;
       const syncer = await sample.run(0, ['--after-promote']);
       const revision = await sample.source.put(LOST, 'third');
-      await syncer.until(({ old_source }) => old_source?.saved?.revision === revision);
-      const saved = (await syncer.status()).old_source?.saved;
+      const reached = await syncer.until(
+        ({ old_source }) => old_source?.saved?.revision === revision,
+      );
+      const saved = reached.old_source?.saved;
       expect(saved).toMatchObject({ common_revision: common, changes: 3, gaps: [] });
       expect(valuesIn(saved?.file ?? '')).toEqual(['first', 'second', 'third']);
       await sample.output(['failback', '--yes', ...sample.runFlags()]);

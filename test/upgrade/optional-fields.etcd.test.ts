@@ -91,6 +91,6 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined).concurrent('a co
 testFrom(RELEASES, '`keepWatches`: a resumed failover reports the option', async release => {
   await using sample = await Sample.restore(`${release}/skipping-with-watches`);
   const syncer = await sample.run(0, ['--keep-watches=false']);
-  await syncer.until(({ promotion }) => promotion?.step === 'done');
-  expect((await syncer.status()).promotion?.options).toContain('--keep-watches');
+  const reached = await syncer.until(({ promotion }) => promotion?.step === 'done');
+  expect(reached.promotion?.options).toContain('--keep-watches');
 });

@@ -34,8 +34,8 @@ async function expectDiscarded(sample: Sample): Promise<void> {
 
 /** Also expects that the status still has the duration that the release measured. */
 async function expectUndone(sample: Sample, syncer: Syncer): Promise<void> {
-  await syncer.until(({ rehearsal }) => rehearsal?.ended_at !== undefined);
-  expect((await syncer.status()).rehearsal?.failover_seconds).toBeTypeOf('number');
+  const reached = await syncer.until(({ rehearsal }) => rehearsal?.ended_at !== undefined);
+  expect(reached.rehearsal?.failover_seconds).toBeTypeOf('number');
   await expectDiscarded(sample);
   await mirror.expectEqual(sample);
 }

@@ -162,8 +162,8 @@ for (const name of firstVariant(['replica-saved', 'saved']))
       const own = `${DATA}own`;
       const syncer = await sample.run();
       await syncer.caughtUp();
-      await syncer.until(({ saves }) => saves?.[0]?.kind === 'overwrite');
-      const folder = (await syncer.status()).saves?.[0]?.folder;
+      const reached = await syncer.until(({ saves }) => saves?.[0]?.kind === 'overwrite');
+      const folder = reached.saves?.[0]?.folder;
       const undo = ['undo', `--saved=${folder}`, `--data-dir=${sample.dataDir()}`, '--apply'];
       // This release's saves cannot prove that no client has written the key since.
       const skipped = await sample.command([...undo, `--key=${own}`]);

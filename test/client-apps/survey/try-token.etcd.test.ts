@@ -45,8 +45,7 @@ test.each([
   const endpoints = pair.members.map(({ clientUrl }) => clientUrl);
   await enableAuth(source);
   syncer.start([`--source-user=${LOGIN}`, `--dest-endpoints=${endpoints}`, '--skip-compaction']);
-  await syncer.until(status => status.restarts !== undefined);
-  const status = await syncer.status();
+  const status = await syncer.until(status => status.restarts !== undefined);
   expect(status.restarts?.map(({ kind }) => kind)).toEqual(restarts);
   expect(await preflight(folder.dir, 'replica', source.endpoints, endpoints)).toBe(state);
 });

@@ -31,8 +31,9 @@ async function compact({ source }: Pair): Promise<void> {
 
 async function expectOrdinaryCatchUp(pair: Pair, syncer: Syncer): Promise<void> {
   expect(await settledDifferences(pair.source, pair.destination)).toEqual([]);
-  await syncer.until(({ saves, phase }) => saves !== undefined && phase === 'replicating');
-  const { saves, last_errors } = await syncer.status();
+  const { saves, last_errors } = await syncer.until(
+    ({ saves, phase }) => saves !== undefined && phase === 'replicating',
+  );
   expect(saves, syncer.output).toMatchObject([{ kind: 'catch-up' }]);
   expect(last_errors.map(({ code }) => code)).not.toContain('STANDBY_OVERWRITTEN');
 }

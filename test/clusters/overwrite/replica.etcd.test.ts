@@ -69,8 +69,9 @@ async function expectRefusal(
 }
 
 async function expectOutdated({ syncer }: ReplicaPair): Promise<void> {
-  await syncer.until(({ verdict }) => verdict?.text.includes('missed later operations') === true);
-  const status = await syncer.status();
+  const status = await syncer.until(
+    ({ verdict }) => verdict?.text.includes('missed later operations') === true,
+  );
   expect(suggestedCommands(status)).toEqual([]);
   expect(status.overview?.primary.state).toBe('unknown');
 }

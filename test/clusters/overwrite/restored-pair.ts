@@ -108,8 +108,7 @@ export class RestoredPair implements AsyncDisposable {
   }
 
   async untilStatus(condition: (status: Status) => boolean): Promise<Status> {
-    await this.#syncer.until(each => each.phase === 'replicating' && condition(each));
-    return await this.#syncer.status();
+    return await this.#syncer.until(each => each.phase === 'replicating' && condition(each));
   }
 
   async dataAt(side: 'primary' | 'standby', prefix = '/app/'): Promise<Record<string, string>> {

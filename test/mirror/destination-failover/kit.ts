@@ -90,6 +90,6 @@ export async function register(cluster: EtcdCluster, key: string): Promise<void>
   await run(cluster, `put ${key} native --lease=${id}`);
 }
 
-export function untilGood(syncer: Syncer): Promise<void> {
+export function untilGood(syncer: Syncer): Promise<unknown> {
   return syncer.until(({ verdict }) => verdict?.state === 'good');
 }

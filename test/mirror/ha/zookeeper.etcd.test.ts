@@ -64,8 +64,8 @@ test('the instance that takes over keeps all sessions alive while the ensemble i
   // The ensemble's last write might otherwise reach only one instance. The sessions outlive the client.
   await churn[Symbol.asyncDispose]();
   await Promise.all(pair.ensemble.servers.map(server => server.stop()));
-  await pair.syncer.until(({ lag }) => lag.entries === 0);
-  const { leases } = (await pair.syncer.status()).destination;
+  const reached = await pair.syncer.until(({ lag }) => lag.entries === 0);
+  const { leases } = reached.destination;
   expect(leases).toBeGreaterThan(0);
   const keys = await pair.keys();
   await pair.syncer.kill('SIGKILL');

@@ -111,8 +111,8 @@ nightlyTest('variant')(
     await syncer.caughtUp();
     fixture.signalDestination('SIGSTOP');
     await registry.set('/key', '2');
-    await syncer.until(({ phase }) => phase === 'stalled');
-    expect(await syncer.status()).toMatchObject({
+    const reached = await syncer.until(({ phase }) => phase === 'stalled');
+    expect(reached).toMatchObject({
       stall: { side: 'destination' },
       verdict: { state: 'bad', side: 'destination', code: 'DEST_UNREACHABLE' },
     });

@@ -37,8 +37,10 @@ nightlyTest('variant')(
     await switchOver(pair);
     await pair.loseDisk(a);
     a.start();
-    await pair.syncer.until(({ verdict }) => verdict?.code === 'STANDBY_INDEPENDENT');
-    expect((await pair.syncer.status()).replica?.initial_cluster).toBe(source.initial_cluster);
+    const reached = await pair.syncer.until(
+      ({ verdict }) => verdict?.code === 'STANDBY_INDEPENDENT',
+    );
+    expect(reached.replica?.initial_cluster).toBe(source.initial_cluster);
     await pair.loseDisk(a);
     a.start([`--initial-cluster=${source.initial_cluster}`]);
     await untilFlows(pair, b, a);

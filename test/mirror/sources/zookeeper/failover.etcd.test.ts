@@ -88,8 +88,8 @@ describe('promotion with a ZooKeeper source', () => {
       expect(await syncer.exited()).not.toBe(0);
       expect(syncer.output).toContain('DEST_PROMOTED');
       syncer.start(['--after-promote']);
-      await syncer.until(({ verdict }) => verdict?.code === 'OLD_SOURCE_WRITABLE');
-      expect((await syncer.status()).verdict?.detail).toContain('neither detected nor saved');
+      const reached = await syncer.until(({ verdict }) => verdict?.code === 'OLD_SOURCE_WRITABLE');
+      expect(reached.verdict?.detail).toContain('neither detected nor saved');
     },
   );
 });

@@ -70,8 +70,8 @@ nightlyTest('variant')(
       const local = [`--http-listen=${syncer.httpAddress}`, `--data-dir=${syncer.dataDir}`];
       await using program = new Program(['promote', '--yes', ...args, ...local, ...pair.args]);
       expect(await program.exited(), program.stdout + program.stderr).toBe(0);
-      await syncer.until(({ primary_record }) => primary_record?.cause === cause);
-      return (await syncer.status()).primary_record;
+      const reached = await syncer.until(({ primary_record }) => primary_record?.cause === cause);
+      return reached.primary_record;
     };
     await using _ = await shellWith(pair.ensemble, '/a');
     syncer.start();
