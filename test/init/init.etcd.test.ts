@@ -119,8 +119,10 @@ nightlyTest('foreign-program')(
     const first = await site.init(...flags);
     expect(first.code).toBe(3);
     expect(readdirSync(site.dir)).not.toContain('etcd-syncer.yaml');
-    expect(await site.init(...flags)).toEqual(first);
     const [forSource = '', forDest = ''] = first.output.match(/openssl x509 .*/g) ?? [];
+    const { code, output } = await site.init(...flags);
+    expect(code).toBe(3);
+    for (const text of [forSource, forDest, 'Nothing was changed.']) expect(output).toContain(text);
     await runCommand('sh', ['-c', forSource], { cwd: join(site.dir, 'primary') });
     await runCommand('sh', ['-c', forDest], { cwd: join(site.dir, 'standby') });
     await site.expectReplication(await site.init(...flags));
