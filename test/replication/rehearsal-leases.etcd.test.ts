@@ -75,7 +75,9 @@ nightlyTest('drill')(
     await run(source, 'user add root:pw', 'auth enable');
     source.ctlFlags = standby.ctlFlags = ['--user=root:pw'];
     const auth = { username: 'root', password: 'pw' };
-    using _ = await Providers.register(source, { count: 1, ttl: TTL, auth });
+    // Leaving a frozen member takes a third of the TTL, 2.5 s and a login.
+    const ttl = 10;
+    using _ = await Providers.register(source, { count: 1, ttl, auth });
     syncer.start();
     await syncer.caughtUp();
     await command(REHEARSE);
@@ -87,8 +89,10 @@ nightlyTest('drill')(
     }
     for (const member of standby.members) {
       member.signal('SIGSTOP');
-      await setTimeout((TTL + 2) * 1_000);
-      member.signal('SIGCONT');
+      await setTimeout((ttl + 2) * 1_000);
+      // A leader that resumes may revoke leases that its successor has renewed (etcd issue 15247).
+      await member.stop('SIGKILL');
+      member.start();
       await standby.ready();
     }
     expect(await keysAt(standby), syncer.output).toEqual(['svc/0']);
